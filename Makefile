@@ -7,7 +7,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 WORKERS ?= 2
 
-.PHONY: demo test test-long mutants check bench lock docs clean
+.PHONY: bytecode demo test test-long mutants check bench lock docs clean
 
 $(STAMP): requirements/dev.txt pyproject.toml
 	$(PYTHON) -m venv $(VENV)
@@ -15,13 +15,17 @@ $(STAMP): requirements/dev.txt pyproject.toml
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
 	touch $@
 
-demo: $(STAMP)
+# Tests start thousands of processes. Where Python may not write bytecode, each would compile the source again.
+bytecode: $(STAMP)
+	$(BIN)/python -m compileall -q protocol pknd cli
+
+demo: bytecode
 	$(BIN)/python demo/run.py $(if $(DIR),"$(DIR)")
 
-test: $(STAMP)
+test: bytecode
 	$(BIN)/python -m pytest -n $(WORKERS) -m "not long"
 
-test-long: $(STAMP)
+test-long: bytecode
 	$(BIN)/python -m pytest -m "hypothesis and not long" --hypothesis-profile=explore --timeout=1800
 	$(BIN)/python -m pytest -m long --timeout=1800
 
