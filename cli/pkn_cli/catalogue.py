@@ -86,6 +86,7 @@ COMMANDS: dict[str, Entry] = {
     **_table(
         "Manage",
         ("config", "Show and change settings."),
+        ("device", "Use pkn on several machines of your own."),
         ("doctor", "Find out what is wrong, and what to do."),
         ("service", "Start your daemon whenever you log in."),
         ("completion", "Complete commands, items and names in your shell."),

@@ -40,6 +40,7 @@ WORDS: Mapping[Step, str] = {
     Step.LIST_CIRCLES: "`pkn circle` shows your circles",
     Step.LIST_INVITATIONS: "`pkn invite list` shows your invitations",
     Step.LIST_JOINS: "`pkn join` shows those that are waiting",
+    Step.LIST_DEVICES: "`pkn device list` shows your machines",
     Step.LIST_PEERS: "`pkn peers` shows the devices that this machine knows",
     Step.CONNECT: "`pkn connect HOST:{port}` connects to a machine by its address",
     Step.CONNECT_FROM_THERE: "run `pkn connect THIS-HOST:{port}` on the other machine",

@@ -63,6 +63,7 @@ from pknd.peers.known_devices import NeighbourCandidates
 from pknd.peers.mdns import LocalDiscovery, has_network
 from pknd.peers.service import PeerDirectory
 from pknd.people.circles import NamedCircles
+from pknd.people.devices import Devices
 from pknd.people.founding_records import founding_records
 from pknd.people.identity import Identity
 from pknd.people.recovery import Recovery
@@ -265,6 +266,7 @@ class Daemon:
         network, sync, fetcher = self.network, self.sync, self.fetcher
         holders = partial(online_holders, network, env.keys.device)
         self.circles = NamedCircles(env, people)
+        self.devices = Devices(env, network.is_connected)
         self.queries = queries = Queries(env, config, people, network, sync, fetcher.withheld, holders)
         discovering = Discovering(env, config, people, holders)
         self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
@@ -332,6 +334,7 @@ class Daemon:
             own_feeds=self.own_feeds,
             people=people,
             circles=self.circles,
+            devices=self.devices,
             invitations=desk,
             joins=joins,
             peers=self.directory,

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
+from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
 from pkn_protocol.control.exporting import BundleRequest, BundleWritten, ExportRequest, ExportSummary
 from pkn_protocol.control.feeds import (
@@ -292,6 +293,12 @@ class CirclesService(Protocol):
         """Be in a circle that the user has left, or in one of somebody whom they do not trust."""
 
 
+class DevicesService(Protocol):
+    async def devices(self) -> OwnDevices: ...
+
+    async def rename_device(self, ref: str, name: str) -> OwnDevice: ...
+
+
 class InvitationsService(Protocol):
     async def invite(self, request: InviteRequest) -> Invitation: ...
 
@@ -367,6 +374,7 @@ class Services:
     own_feeds: OwnFeedsService
     people: PeopleService
     circles: CirclesService
+    devices: DevicesService
     invitations: InvitationsService
     joins: JoinsService
     peers: PeersService

@@ -52,6 +52,7 @@ LINES = {
     "vouch": "vouch x",
     "people": "people x",
     "circle": "circle show x",
+    "device": "device list",
     "identity": "identity show",
     "config": "config get x",
     "web": "web --no-browser",

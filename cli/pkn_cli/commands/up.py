@@ -16,9 +16,8 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reading import read
 from pkn_cli.starting import start_daemon
+from pkn_cli.words import asked_words
 from pkn_protocol.control.status import Identity, Status
-
-_RECOVERY_WORDS = 24
 
 
 @command(
@@ -77,7 +76,7 @@ def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: b
 def _recover(app: App, options: list[str]) -> None:
     asks = can_ask()
     while True:
-        words = _asked_words() if asks else sys.stdin.read()
+        words = asked_words() if asks else sys.stdin.read()
         try:
             with StatusLine("pknd is starting", enabled=not app.json):
                 status, _ = start_daemon(app, [*options, "--recover"], words=words)
@@ -94,16 +93,6 @@ def _recover(app: App, options: list[str]) -> None:
     )
     app.note(f"to get your items back, connect to a friend: {app.typed('connect HOST:PORT')}")
     app.note(f"to see what came back, and from when it is: {app.typed('status')}")
-
-
-def _asked_words() -> str:
-    """Ask for lines until there are 24 words, so that the user can type them as they stand on paper."""
-    click.echo("Type your 24 recovery words, in one line or several:", err=True)
-    words: list[str] = []
-    while len(words) < _RECOVERY_WORDS:
-        line = click.prompt(f"Word {len(words) + 1}", err=True)
-        words += [word for word in line.split() if not word.strip(".:").isdigit()]
-    return " ".join(words)
 
 
 def _options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:

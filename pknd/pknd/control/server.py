@@ -23,6 +23,7 @@ from pknd.control import (
     browser,
     circles,
     daemon,
+    devices,
     discovering,
     exporting,
     feeds,
@@ -136,6 +137,7 @@ def _application(services: Services, acts: Acts, streams: Streams) -> web.Applic
         [
             *daemon.routes(services.status, services.log, services.lifecycle, streams),
             *identity.routes(services.identity, acts),
+            *devices.routes(services.devices, acts),
             *settings.routes(services.config, acts),
             *browser.routes(services.browser, acts),
             *items.routes(services.items, acts, streams),

@@ -25,6 +25,7 @@ class ErrorCode(StrEnum):
     NO_SUCH_PERSON = "no-such-person"
     NO_SUCH_CIRCLE = "no-such-circle"
     NO_SUCH_PEER = "no-such-peer"
+    NO_SUCH_DEVICE = "no-such-device"
     NO_SUCH_SETTING = "no-such-setting"
     NO_SUCH_WATCH = "no-such-watch"
     NO_SUCH_FOLDER = "no-such-folder"  # the folder is not followed
@@ -33,6 +34,7 @@ class ErrorCode(StrEnum):
     WRONG_METHOD = "wrong-method"
     AMBIGUOUS = "ambiguous"  # candidates are listed
     CONFLICT = "conflict"  # the state does not allow it (e.g. the author's secret was removed already)
+    WORDS_NEEDED = "words-needed"  # the author's secret is off the disk; ask again with the recovery words
     TOO_MANY = "too-many"  # of what is kept; the message says how many there may be
     RETRACTED = "retracted"  # the item was retracted by its author
     TOO_LARGE = "too-large"
@@ -63,6 +65,7 @@ HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.NO_SUCH_PERSON: HTTPStatus.NOT_FOUND,
     ErrorCode.NO_SUCH_CIRCLE: HTTPStatus.NOT_FOUND,
     ErrorCode.NO_SUCH_PEER: HTTPStatus.NOT_FOUND,
+    ErrorCode.NO_SUCH_DEVICE: HTTPStatus.NOT_FOUND,
     ErrorCode.NO_SUCH_SETTING: HTTPStatus.NOT_FOUND,
     ErrorCode.NO_SUCH_WATCH: HTTPStatus.NOT_FOUND,
     ErrorCode.NO_SUCH_FOLDER: HTTPStatus.NOT_FOUND,
@@ -72,6 +75,7 @@ HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.AMBIGUOUS: HTTPStatus.CONFLICT,
     ErrorCode.CONFLICT: HTTPStatus.CONFLICT,
     ErrorCode.CONFIDENTIAL: HTTPStatus.CONFLICT,
+    ErrorCode.WORDS_NEEDED: HTTPStatus.CONFLICT,
     ErrorCode.TOO_MANY: HTTPStatus.CONFLICT,
     ErrorCode.RETRACTED: HTTPStatus.GONE,
     ErrorCode.TOO_LARGE: HTTPStatus.REQUEST_ENTITY_TOO_LARGE,

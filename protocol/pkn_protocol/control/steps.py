@@ -39,6 +39,7 @@ class Step(StrEnum):
     LIST_INVITATIONS = "list-invitations"  # see the invitations that the user has made
     LIST_JOINS = "list-joins"  # see the invitations of others that are waiting
     # Other machines
+    LIST_DEVICES = "list-devices"
     LIST_PEERS = "list-peers"  # see the devices that this machine knows
     CONNECT = "connect"  # connect to the address of a machine; it listens on `port` unless it was changed
     CONNECT_FROM_THERE = "connect-from-there"  # connect from the other machine to `port` of this one

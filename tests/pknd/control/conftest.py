@@ -214,6 +214,7 @@ def services(script: Script, home: Home) -> Services:
         own_feeds=every,
         people=every,
         circles=every,
+        devices=every,
         invitations=every,
         joins=every,
         peers=every,

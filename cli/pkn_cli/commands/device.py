@@ -1,0 +1,66 @@
+"""`pkn device`: the user's own machines."""
+
+from __future__ import annotations
+
+import click
+
+from pkn_cli.client import path_of
+from pkn_cli.command import DefaultGroup, command
+from pkn_cli.context import App
+from pkn_cli.output.amounts import ago
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.tables import print_table
+from pkn_cli.reading import read
+from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.devices import OwnDevice, OwnDevices, RenameDeviceRequest
+
+
+@click.group("device", cls=DefaultGroup, default="list")
+def device() -> None:
+    """Use pkn on several machines of your own."""
+
+
+@command("list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"])
+def list_devices(app: App) -> None:
+    """List your machines."""
+    reply = app.client.get(path_of("devices"))
+    if app.json:
+        app.print_json(reply)
+        return
+    found = read(OwnDevices, reply).devices
+    rows = [[one.id[:8], harmless(one.name), _state(one), ago(one.added)] for one in found]
+    print_table(["id", "name", "state", "added"], rows, flexible=1, spare=(3,))
+
+
+def _state(one: OwnDevice) -> str:
+    if one.this:
+        return "this machine"
+    if one.connected:
+        return "connected"
+    return "not met yet" if one.last_seen is None else f"seen {ago(one.last_seen)}"
+
+
+@command(
+    "rename",
+    prints="the id and the new name.",
+    examples=["pkn device rename this laptop", "pkn device rename 3fa9 office"],
+)
+@click.argument("ref", metavar="DEVICE")
+@click.argument("name")
+def rename(app: App, ref: str, name: str) -> None:
+    """Rename one of your machines.
+
+    DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
+    """
+    reply = app.client.ask("PUT", path_of("devices", ref, "name"), body=to_json(RenameDeviceRequest(name)))
+    if app.json:
+        app.print_json(reply)
+        return
+    one = read(OwnDevice, reply)
+    app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
+
+
+for _subcommand in (list_devices, rename):
+    device.add_command(_subcommand)
+
+COMMAND = device

@@ -1,0 +1,46 @@
+"""The 24 recovery words, asked for on a terminal or read from standard input."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+
+import click
+
+from pkn_cli.client import JsonObject
+from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_protocol.control.errors import ErrorCode
+
+_RECOVERY_WORDS = 24
+_MOST_CHARS = 4096
+
+
+def asked_words() -> str:
+    """Ask for lines until there are 24 words, so that the user can type them as they stand on paper."""
+    click.echo("Type your 24 recovery words, in one line or several:", err=True)
+    words: list[str] = []
+    while len(words) < _RECOVERY_WORDS:
+        line = click.prompt(f"Word {len(words) + 1}", err=True)
+        words += [word for word in line.split() if not word.strip(".:").isdigit()]
+    return " ".join(words)
+
+
+def with_words(request: Callable[[str | None], JsonObject]) -> JsonObject:
+    """Make a request without the words, and again with them if the daemon needs them."""
+    words = None
+    while True:
+        try:
+            return request(words)
+        except Failure as failure:
+            if failure.code not in (ErrorCode.WORDS_NEEDED, "wrong-words"):
+                raise
+            if can_ask():
+                click.echo(harmless(failure.message), err=True)
+                words = asked_words()
+            elif words is not None:
+                raise
+            elif is_terminal(sys.stdin) or not (words := sys.stdin.read(_MOST_CHARS).strip()):
+                hint = "give your 24 recovery words on standard input"
+                raise Failure(failure.code, failure.message, hint) from None

@@ -1,0 +1,32 @@
+"""Shapes of `/v1/devices`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class OwnDevice:
+    """A machine of the user. `id` is its key in hexadecimal; only the user's machines know `name`.
+
+    `this`: the machine that answers. Times are in ms since the epoch.
+    """
+
+    id: str
+    name: str
+    this: bool
+    connected: bool
+    added: int
+    last_seen: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class OwnDevices:
+    """The oldest first."""
+
+    devices: tuple[OwnDevice, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class RenameDeviceRequest:
+    name: str
