@@ -88,6 +88,7 @@ class PeerHandlers:
                 async for answers in self.responder.answer(link, message):
                     yield answers
             case m.Have():
+                await self.sync.wait_for_proofs(link)
                 yield await self.blocks.which(link, message)
             case m.Join():
                 yield await self.host.answer(link.peer, message)
@@ -95,6 +96,7 @@ class PeerHandlers:
                 yield m.Unsupported(type(message).__name__.lower())
 
     async def block(self, link: Link, cid: Cid) -> bytes | None:
+        await self.sync.wait_for_proofs(link)
         return await self.blocks.give(link, cid)
 
     def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine
@@ -16,6 +17,8 @@ from pknd.sync.store_reads import PassedOn
 
 MOST_WAITING = 1024
 """Messages for a peer that reads slowly; beyond them pushes are left out, which a comparison makes up for."""
+PROOFS_SECONDS = 2.0
+"""Wait for a new peer's first want. pknd sends it at once; a program that only reads blocks may send none."""
 
 
 class PeerConnection:
@@ -26,6 +29,8 @@ class PeerConnection:
         self.link = link
         self.in_step = asyncio.Event()
         self.started = asyncio.Event()
+        self.proofs_heard = asyncio.Event()
+        """Set by the peer's first want, which follows the proofs of its circles."""
         self.records_in = 0
         self.records_out = 0
         self.room = asyncio.Event()
@@ -54,6 +59,12 @@ class PeerConnection:
                 await self._send_out()
             finally:
                 self._tasks = None
+
+    async def wait_for_proofs(self) -> None:
+        if not self.proofs_heard.is_set():
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self.proofs_heard.wait(), PROOFS_SECONDS)
+            self.proofs_heard.set()
 
     def spawn(self, work: Coroutine[None, None, None]) -> None:
         """Work that ends with the connection."""

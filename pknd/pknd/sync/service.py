@@ -163,6 +163,10 @@ class Sync:
         """Whether a peer may have records and blocks of a scope."""
         return self._node.may_see(self._peer(link).conn, scope)
 
+    async def wait_for_proofs(self, link: PeerLink) -> None:
+        """Wait until `may_see` knows a new peer. A request for a block can overtake the peer's proofs."""
+        await self._peer(link).wait_for_proofs()
+
     async def serve(self, link: PeerLink) -> None:
         """Keep in step with a peer until its connection ends."""
         peer = self._peer(link)
@@ -191,6 +195,8 @@ class Sync:
             peer.room.clear()
             await peer.room.wait()
         self._do(self._node.received(peer.conn, message, self._env.now()))
+        if isinstance(message, m.Want):
+            peer.proofs_heard.set()
 
     async def give_records(
         self, link: PeerLink, fetch: m.Fetch, passed_on: PassedOn
