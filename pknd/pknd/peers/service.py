@@ -105,14 +105,17 @@ class PeerDirectory:
             raise DomainError(
                 ErrorCode.NOT_THIS_HOST, f"the device at {host}:{port} belongs to another person"
             )
-        await self.reached(link)
+        await self.reached(link, (host, port))
         return await self.peer(link.peer.device.hex())
 
-    async def reached(self, link: Link) -> None:
-        """Remember a device that answered at an address from the user."""
-        if link.outbound:
+    async def reached(self, link: Link, address: tuple[str, int] | None = None) -> None:
+        """Remember a device that answered at an address from the user.
+
+        The connection that stays may be one that the device opened. Then only `address` names the place.
+        """
+        if address is not None or link.outbound:
             self._dialer.found_by[link.peer.device] = "manual"
-            self._dialer.remember(link.peer.device, (link.remote,), "manual")
+            self._dialer.remember(link.peer.device, (address or link.remote,), "manual")
         await self.remember(link)
 
     async def recall(self, candidates: NeighbourCandidates) -> None:
