@@ -224,6 +224,8 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
         *("whole_document", "document_words", "unread_document", "unread_comment", "rating"),
+        # The next scan reads all files again, and so brings back the items that were lost.
+        "followed_file",
     }
     db = open_database(home / "pkn.db")
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")}

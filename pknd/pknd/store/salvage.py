@@ -26,7 +26,10 @@ from pknd.store.originals import OwnFileRow, own_file_row
 from pknd.store.removal import remove_records
 from pknd.store.sources import forget_sources
 
-SET_UP = ("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer")
+SET_UP = (
+    *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
+    *("feed", "feed_entry", "enclosure", "served_feed"),
+)
 """Tables of what the user has set up and the daemon has learnt: taken over as they are."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record")
 """Tables that say what is not to be taken in again: added to what a backup has."""
