@@ -55,10 +55,16 @@ LINES = {
     "device": "device list",
     "identity": "identity show",
     "config": "config get x",
+    "feed": "feed list",
+    "follow": "follow",
+    "unfollow": "unfollow x",
+    "export": "export markdown x",
+    "invite": "invite list",
+    "join": "join x",
     "web": "web --no-browser",
 }
 """A line of each command that asks the daemon for something."""
-WITHOUT_A_DAEMON = ("up", "backup", "restore", "repair", "mcp")
+WITHOUT_A_DAEMON = ("up", "backup", "restore", "repair", "mcp", "completion", "service", "doctor")
 WRONG = (
     ErrorCode.BAD_REQUEST,
     ErrorCode.BAD_QUERY,

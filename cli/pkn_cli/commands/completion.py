@@ -11,17 +11,14 @@ from pkn_cli.context import App
 @command(
     "completion",
     prints="a script for your shell.",
-    examples=[
-        'eval "$(pkn completion bash)"',
-        "pkn completion fish > ~/.config/fish/completions/pkn.fish",
-    ],
+    examples=["pkn completion bash", "pkn completion fish | source"],
 )
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(app: App, shell: str) -> None:
     """Complete commands, items and names in your shell.
 
-    Add the line of the first example to ~/.bashrc, or with zsh to ~/.zshrc. The Tab key then completes
-    commands, options, items, people, tags and settings.
+    Add eval "$(pkn completion bash)" to ~/.bashrc, or the same with zsh to ~/.zshrc. For fish, add the second
+    example to config.fish. The Tab key then completes commands, options, items, people, tags and settings.
     """
     from click.shell_completion import get_completion_class
 

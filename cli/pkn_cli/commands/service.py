@@ -20,7 +20,7 @@ def service() -> None:
     """
 
 
-@command("show", prints="whether the service is installed, and its file.", examples=["pkn service"])
+@command("show", prints="whether the service is installed, and its file.", examples=["pkn service show"])
 def show(app: App) -> None:
     """Show whether the service is installed."""
     _show(app, _manager(app))

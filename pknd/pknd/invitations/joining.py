@@ -264,7 +264,7 @@ class Joining:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply
             old = not isinstance(reply, m.Joined)
-            problem = _TOO_OLD if old else "pknd there has a fault; pkn log there shows it"
+            problem = _TOO_OLD if old else "pknd there has a fault, which its log shows"
         raise InviterNotReached((Unreached(join_address(*link.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:
