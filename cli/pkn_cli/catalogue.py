@@ -57,6 +57,7 @@ COMMANDS: dict[str, Entry] = {
         "Find",
         ("query", "Search what you and the people around you know."),
         ("list", "List items, newest first."),
+        ("bookmarks", "List your bookmarks and those of the people around you."),
         ("tags", "List the tags in use."),
         ("who", "Find people who know about a subject."),
         ("watch", "Watch for new items that match a query."),

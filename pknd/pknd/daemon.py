@@ -17,6 +17,7 @@ from pknd.authoring.publisher import Publisher
 from pknd.authoring.remark_relay import RemarkRelay
 from pknd.authoring.remarks import Remarks
 from pknd.authoring.retract import Retracting
+from pknd.authoring.web_pages import PageFetcher
 from pknd.backup.nightly import NightlyBackups
 from pknd.channel.network import Network
 from pknd.channel.peer_link import PeerLink
@@ -148,6 +149,7 @@ class Daemon:
             await asyncio.to_thread(self.index_media.close)
             await asyncio.to_thread(self.media.close)
             await asyncio.to_thread(self.feed_reader.close)
+            await asyncio.to_thread(self.page_fetcher.close)
             try:
                 await self.fetcher.stop()
             finally:
@@ -200,6 +202,8 @@ class Daemon:
         # Reading a long PDF for the index takes seconds, for which no other file has to wait.
         self.index_media = MediaReader()
         self.feed_reader = FeedReader()
+        self.http = HttpClient(f"pkn/{version('pknd')}")
+        self.page_fetcher = PageFetcher(self.http, self.media.reader)
         self.publisher = Publisher(
             env,
             config,
@@ -283,6 +287,7 @@ class Daemon:
             remarks,
             fetcher,
             self.media,
+            self.page_fetcher,
             holders=holders,
             related=discovering.related_to,
             clock_warning=self.clocks.warning,
@@ -291,7 +296,7 @@ class Daemon:
             env,
             config,
             publisher,
-            HttpClient(f"pkn/{version('pknd')}"),
+            self.http,
             self.feed_reader,
             online=has_network,
             chance=random.random,

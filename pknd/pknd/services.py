@@ -11,6 +11,7 @@ from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
 from typing import Protocol
 
+from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
@@ -118,6 +119,8 @@ class ItemsService(Protocol):
         """Retract several items, or say which they are."""
 
     async def listed(self, wanted: ListFilter) -> ItemList: ...
+
+    async def bookmarks(self, wanted: BookmarkFilter) -> Bookmarks: ...
 
     async def show(self, ref: str, *, fetch: bool, timeout_s: float) -> ItemDetail:
         """One item with its text, which is fetched from peers within `timeout_s` if need be and allowed."""

@@ -432,7 +432,7 @@ def test_publish_a_url_is_a_bookmark(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("POST", "/v1/items", PUBLISHED, 201)
     run("add", "https://example.org/a?b=c#d")
     assert from_json(PublishRequest, daemon.body(), strict=True) == PublishRequest(
-        url="https://example.org/a?b=c#d"
+        url="https://example.org/a?b=c#d", fetch=True
     )
 
 

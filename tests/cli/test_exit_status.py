@@ -32,6 +32,7 @@ LINES = {
     "share": "share x",
     "query": "query x",
     "list": "list",
+    "bookmarks": "bookmarks",
     "tags": "tags",
     "who": "who x",
     "watch": "watch x --save y",

@@ -94,6 +94,18 @@ def valid_records() -> list[tuple[str, Record]]:
             "a bookmark",
             signed("bookmark", Item(title="RFC 8032", url="https://www.rfc-editor.org/rfc/rfc8032")),
         ),
+        (
+            "a bookmark whose page says: Neap tides are low.",
+            signed(
+                "bookmark",
+                Item(
+                    title="Tides",
+                    lang="en",
+                    url="https://example.org/tides",
+                    page_sketch=make_sketch(analyse("Neap tides are low.", "en")),
+                ),
+            ),
+        ),
         ("a question that expires", signed("question", Item(title="Who has a lathe?"), expires=TIME + 1000)),
         ("a file in another script", signed("file", Item(title="測試 – тест", name="測試.bin"), dated=-1)),
         ("a vector that looks like a link", signed("note", Item(title="trap", vectors=(Vector("m", trap),)))),
@@ -116,6 +128,7 @@ def valid_records() -> list[tuple[str, Record]]:
             ),
         ),
         ("an unknown kind", _raw({"kind": "sculpture", "mass": 7})),
+        ("a page sketch of another type", _raw({"kind": "bookmark", "title": "t", "page_sketch": 7})),
         ("an unknown field", _raw({"kind": "note", "title": "t", "colour": "red"})),
         ("a field that must be understood", _raw({"kind": "note", "title": "t", "!lock": True})),
         (

@@ -41,7 +41,7 @@ _HOPELESS = frozenset(
     prints="a line for each item: reference, title, kind and size, and who may read it.",
     examples=[
         "pkn publish notes.md --tag physics",
-        "pkn publish https://www.rfc-editor.org/rfc/rfc8032 --title 'RFC 8032'",
+        "pkn publish https://www.rfc-editor.org/rfc/rfc8032 --note 'Test vectors in 7.1'",
         "echo 'Drag falls when the layer turns turbulent.' | pkn publish - --to public",
     ],
 )
@@ -52,6 +52,8 @@ _HOPELESS = frozenset(
 )
 @click.option("--kind", type=click.Choice(options.KINDS), help="Kind of item (default: detected).")
 @click.option("--lang", metavar="L", help="Language, such as en, de or pt-BR (default: detected).")
+@click.option("--note", metavar="TEXT", help="Your note on a bookmark; - reads it from standard input.")
+@click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
 @options.audience("Who may read it (default: the setting default_audience).")
 @options.keep_metadata
 @options.yes("Do not ask about files with keys or passwords.")
@@ -62,6 +64,8 @@ def publish(
     tags: tuple[str, ...],
     kind: str | None,
     lang: str | None,
+    note: str | None,
+    offline: bool,
     audience: str | None,
     keep_metadata: bool,
     yes: bool,
@@ -74,6 +78,10 @@ def publish(
     Publish a changed file or the same URL again to make a new version. It keeps its readers unless you give
     --to. An unchanged file is left alone.
 
+    The page of a bookmark is fetched, and its text stays on this machine. Your readers get address, title, a
+    short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
+    or with a password or token in it, stays private unless you give --to.
+
     A file with keys or passwords is shared only after you confirm. Other people get pictures and films
     without the place, owner and device that the camera wrote.
 
@@ -81,7 +89,11 @@ def publish(
     """
     if len(what) > 1 and title is not None:
         raise click.UsageError("--title needs exactly one WHAT", click.get_current_context())
+    if note is not None and not (what and all(map(_URL.fullmatch, what))):
+        raise click.UsageError("--note is for bookmarks: give a URL", click.get_current_context())
     common = PublishRequest(
+        text=text_from_stdin() if note == "-" else note,
+        fetch=not offline,
         title=title,
         tags=tags,
         kind=None if kind is None else Kind(kind),
@@ -129,7 +141,8 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
 
 
 def _send(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
-    with StatusLine("publishing", enabled=not app.json):
+    common = replace(common, fetch=common.fetch and "url" in source)
+    with StatusLine("fetching the page" if common.fetch else "publishing", enabled=not app.json):
         return app.client.ask(
             "POST",
             path_of("items"),

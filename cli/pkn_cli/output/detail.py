@@ -31,7 +31,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
     if is_piped:
         # Scripts look for the fields of the record.
         yield from field_lines(list(record_fields(item)), styled=dim)
-    text = item.excerpt if item.text is None else item.text
+    text = item.excerpt if item.text is None and not item.has_page else item.text
     if text:
         markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
         for number, line in enumerate(text_lines(text, markdown=markdown, title=title)):
@@ -41,6 +41,10 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
     if item.text_state is TextState.CUT:
         yield ""
         yield f"(cut here; to get the whole text: pkn get {reference_of(item)} -o FILE)"
+    if item.has_page:
+        yield ""
+        yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
+        yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
     yield from thread_lines(item.comments, one, every=every)
     fields = [*near_fields(item, every=every), *(record_fields(item) if every and not is_piped else ())]

@@ -26,13 +26,13 @@ def bookmark(url: str, note: str | None, title: str | None) -> Captured:
     Raises:
         CaptureError: it is no web address, or the note's front matter cannot be read.
     """
-    if not url.startswith(("http://", "https://")):
+    if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
     data = note.encode("utf-8") if note else None
     readers = read_front_matter(note or "").readers
     return Captured(
         kind=ItemKind.BOOKMARK,
-        title=title or url.split("://", 1)[1].rstrip("/"),
+        title=title or address_title(url),
         media_type=_NOTE,
         text=note or "",
         excerpt=(note or "") + "\n" + url,
@@ -42,6 +42,11 @@ def bookmark(url: str, note: str | None, title: str | None) -> Captured:
         audience=readers.audience,
         circle=readers.circle,
     )
+
+
+def address_title(url: str) -> str:
+    """Make the title of a bookmark that has none."""
+    return url.partition("://")[2].rstrip("/")
 
 
 def own_bookmark(
@@ -93,6 +98,6 @@ def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Ca
         kind=ItemKind(before.record.kind),
         name=item.name,
         tags=item.tags,
-        lang=None if is_new else item.lang,
+        lang=None if is_new and item.page_sketch is None else item.lang,
         dated=before.record.dated,
     )

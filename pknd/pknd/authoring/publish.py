@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -11,7 +11,9 @@ from pkn_protocol.control.items import MOST_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
-from pknd.authoring.bookmarks import bookmark, carried_bookmark, note_of, own_bookmark
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.text.languages import guess_language
+from pknd.authoring.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
 from pknd.authoring.link_targets import linked_items, names_of
 from pknd.authoring.places import canonical
 from pknd.authoring.planning import Readers, kept_links, next_version, plan_file
@@ -20,6 +22,8 @@ from pknd.authoring.returned_items import ReturnedItems
 from pknd.authoring.sources import file_now, source_of
 from pknd.authoring.stated_circles import with_circle
 from pknd.authoring.successors import replaced_by_next
+from pknd.authoring.web_pages import WebPage
+from pknd.capture.addresses import IN_PRIVATE_NETWORK, private_reason
 from pknd.capture.captured import Captured, ItemKind, first_line
 from pknd.capture.files import capture_file, shown
 from pknd.capture.language import LANGUAGE_HINT, language_tag
@@ -30,8 +34,9 @@ from pknd.store.files import BlockFiles
 from pknd.store.records import Held, get
 from pknd.store.sources import Source, SourceFile
 from pknd.store.store import Store
+from pknd.store.web_pages import page_text
 from pknd.trust.audiences import audience_of
-from pknd.trust.circles import PUBLIC
+from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.trust.view import PeopleView
 
 
@@ -43,6 +48,7 @@ class Given:
     captured: Captured
     file: SourceFile | None = None
     alone: Captured | None = None
+    page: WebPage = field(default_factory=WebPage)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +67,7 @@ class Unchanged:
     record: Record
     moved: tuple[Path, Path] | None = None
     returned: tuple[Source, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 def capture_given(request: PublishRequest) -> Given:
@@ -106,11 +113,11 @@ def _copied(captured: Captured) -> Captured:
 
 
 def prepare(
-    store: Store, publisher: Publisher, request: PublishRequest, *, me: AuthorId, default: str
+    store: Store, publisher: Publisher, request: PublishRequest, page: WebPage, *, me: AuthorId, default: str
 ) -> Unchanged | tuple[ToWrite, Made | None]:
     """Capture, plan, and sign public items; sealed ones may need a key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
-    given = _with_circles(capture_given(request), publisher.people)
+    given = replace(_with_circles(capture_given(request), publisher.people), page=page)
     lang = publisher.default_lang
     planned = store.read_now(
         lambda db: plan(db, store.files, given, request, me=me, default=default, default_lang=lang)
@@ -140,7 +147,8 @@ def plan(
         if (url := request.url) is not None:
             again = own_bookmark(db, me, url, kind=captured.kind, audience=request.audience)
             if again is not None:
-                return _bookmark_again(db, files, captured, request, again)
+                return _bookmark_again(db, files, given, request, again, default_lang)
+            return _new_bookmark(db, given, request, default, default_lang)
         return ToWrite(
             Draft(
                 captured,
@@ -170,29 +178,66 @@ def plan(
     return ToWrite(draft, tuple(notes))
 
 
+def _new_bookmark(
+    db: sqlite3.Connection, given: Given, request: PublishRequest, default: str, default_lang: str
+) -> ToWrite:
+    captured, page = given.captured, given.page
+    audience = audience_of(request.audience, captured.audience, default)
+    notes = [] if page.problem is None else [f"saved without the page's text: {page.problem}"]
+    if audience != PRIVATE and (reason := _held_back(given, request)) is not None:
+        audience = PRIVATE
+        notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
+    links = kept_links(linked_items(db, captured, None), None)
+    said = _with_fields(_named_by(page, captured, default_lang), request)
+    return ToWrite(Draft(said, audience, links=links, page=page.text), tuple(notes))
+
+
 def _bookmark_again(
-    db: sqlite3.Connection, files: BlockFiles, captured: Captured, request: PublishRequest, before: Held
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    given: Given,
+    request: PublishRequest,
+    before: Held,
+    default_lang: str,
 ) -> ToWrite | Unchanged:
-    item, record = before.record.body, before.record
+    item, record, page = before.record.body, before.record, given.page
     was = record.audience or PUBLIC
-    audience = audience_of(request.audience, captured.audience, was)
-    links = linked_items(db, captured, None)
-    if audience != was or not isinstance(item, Item):
-        return ToWrite(Draft(captured, audience, links=links), (_note_on_other(was, record.item_id),))
+    if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
+        other = _new_bookmark(db, given, request, was, default_lang)
+        return replace(other, notes=(*other.notes, _note_on_other(was, record.item_id)))
+    notes = [] if page.problem is None else [f"the page was not read this time: {page.problem}"]
+    if page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
+        # The user has shared the address, and nothing of what is behind it.
+        page = WebPage()
+        notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = note_of(db, files, item)
     is_new = request.text is not None and request.text != note
-    if not is_new and _says_all(record, request):
-        return Unchanged(record)
+    if not is_new and _says_all(record, request) and page.text in ("", page_text(db, record)):
+        return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
-    return ToWrite(
-        Draft(
-            _with_fields(said, request),
-            audience,
-            record.item_id,
-            replaced_by_next(db, record.item_id, record.author),
-            links if is_new else item.links,
-        )
+    draft = Draft(
+        _with_fields(said if has_page(record) else _named_by(page, said, default_lang), request),
+        was,
+        record.item_id,
+        replaced_by_next(db, record.item_id, record.author),
+        linked_items(db, given.captured, None) if is_new else item.links,
+        page=page.text,
     )
+    return ToWrite(draft, tuple(notes))
+
+
+def _named_by(page: WebPage, captured: Captured, default_lang: str) -> Captured:
+    """Give a bookmark the language of its page, and its title unless the user chose one."""
+    if page.title and captured.title == address_title(captured.url or ""):
+        captured = replace(captured, title=page.title)
+    return replace(captured, lang=guess_language(page.text, default_lang)) if page.text else captured
+
+
+def _held_back(given: Given, request: PublishRequest) -> str | None:
+    """Say why a bookmark is not shared; None if it may be, or if the user named its readers."""
+    if request.audience is not None or given.captured.audience is not None:
+        return None
+    return IN_PRIVATE_NETWORK if given.page.is_private else private_reason(request.url or "")
 
 
 def _note_on_other(audience: str, item: Cid) -> str:

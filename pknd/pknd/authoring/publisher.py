@@ -22,6 +22,7 @@ from pkn_protocol.text.sketch import Sketch
 from pknd.authoring.drafts import Analysed, analyse_captured, item_body
 from pknd.authoring.media import described
 from pknd.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
+from pknd.authoring.web_pages import with_page, with_page_of
 from pknd.capture.captured import Captured
 from pknd.config.file import ConfigFile
 from pknd.environment import Environment
@@ -33,6 +34,7 @@ from pknd.store.circles import epoch_of
 from pknd.store.copied_files import put_copy, write_copy
 from pknd.store.ingest import Outcome, Status, ingest
 from pknd.store.sources import Source, SourceFile, move_source, put_sources
+from pknd.store.web_pages import put_page
 from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
 from pknd.trust.view import CurrentView, PeopleView
 
@@ -58,6 +60,8 @@ class Draft:
     """The version that it is a cutting of."""
     expires: int | None = None
     """When it is deleted everywhere, in ms since 1970."""
+    page: str = ""
+    """The text of a bookmark's page, just fetched."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,6 +181,7 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
+        body = self._with_page(body, draft)
         audience = None if epoch is None else draft.audience
         record, wire = self._sign(
             captured.kind.value,
@@ -213,6 +218,10 @@ class Publisher:
         arrivals = [_arrival(one) for one in made]
 
         def work(db: sqlite3.Connection) -> None:
+            for one in made:
+                if one.draft.page:
+                    # First, so that the index finds it.
+                    put_page(db, one.record.item_id, one.draft.page)
             outcomes = ingest_many(db, arrivals, now=now, near=near)
             blocks: list[tuple[Cid, bytes, int]] = []
             for one, outcome in zip(made, outcomes, strict=True):
@@ -297,6 +306,13 @@ class Publisher:
             self._announce(grants)
         return epoch
 
+    def _with_page(self, item: Item, draft: Draft) -> Item:
+        if draft.page:
+            return with_page(item, draft.page)
+        if item.url is None or not draft.replaces:
+            return item
+        return self._env.store.read_now(lambda db: with_page_of(db, item, draft.replaces[0]))
+
     def _sign(
         self,
         kind: str,
@@ -369,7 +385,7 @@ def _bytes_needed(made: Made) -> int:
     blocks = () if made.plan is None else made.plan.blocks
     copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
     size = 0 if copied is None else copied.size
-    return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size
+    return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size + len(made.draft.page)
 
 
 def _expect_added(outcome: Outcome, record: Record) -> None:

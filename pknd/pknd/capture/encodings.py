@@ -78,7 +78,8 @@ def decode_page(data: bytes, charset: str | None) -> str:
 
     What cannot be decoded becomes a replacement character.
     """
-    for name in (charset, "utf-8-sig"):
+    # Many servers say Latin-1 of everything, and no other encoding gives valid UTF-8 by chance.
+    for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
         codec = None if name is None else _text_codec(name)
         try:
             if codec is not None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
+from pkn_protocol.control.bookmarks import MOST_BOOKMARKS, BookmarkFilter
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -34,6 +35,18 @@ def routes(items: ItemsService, acts: Acts, streams: Streams) -> list[web.RouteD
 
     async def listed(request: web.Request) -> web.StreamResponse:
         return reply(await items.listed(_filter(Parameters(request))))
+
+    async def bookmarks(request: web.Request) -> web.StreamResponse:
+        parameters = Parameters(request)
+        wanted = BookmarkFilter(
+            tags=parameters.texts("tag"),
+            author=parameters.text("author"),
+            popular=parameters.flag("popular", default=False),
+            limit=parameters.number("limit", least=1, most=MOST_BOOKMARKS) or BookmarkFilter().limit,
+            offset=parameters.number("offset", least=0, most=2**32) or 0,
+        )
+        parameters.done()
+        return reply(await items.bookmarks(wanted))
 
     async def show(request: web.Request) -> web.StreamResponse:
         parameters = Parameters(request)
@@ -94,6 +107,7 @@ def routes(items: ItemsService, acts: Acts, streams: Streams) -> list[web.RouteD
         web.put("/v1/items/{item}", acts.whole(edit)),
         web.delete("/v1/items/{item}", acts.whole(retract)),
         web.post("/v1/retract", retract_all),
+        web.get("/v1/bookmarks", bookmarks),
         web.get("/v1/tags", tags),
     ]
 

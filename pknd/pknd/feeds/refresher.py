@@ -19,9 +19,9 @@ from pknd.feeds.entries import Plan, kept_on, plan_entries, remember
 from pknd.feeds.schedule import after_failure, after_success, is_due
 from pknd.http_client.client import Answer, HttpClient, Limits, Validators
 from pknd.http_client.failures import FetchError
-from pknd.http_client.places import Place, place_of_host
 from pknd.media.feed_facts import FeedFacts
 from pknd.media.feed_reader import FeedReader
+from pknd.places import Place, place_of_host
 from pknd.store.feeds import (
     StoredEntry,
     StoredFeed,

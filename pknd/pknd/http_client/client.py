@@ -19,8 +19,8 @@ from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.http_client.body import PACKED, BadBody, TooLong, read_body
-from pknd.http_client.failures import FetchError, broken, refused
-from pknd.http_client.places import Place, place_of_host, place_of_ip
+from pknd.http_client.failures import TOO_NEAR, FetchError, broken, refused
+from pknd.places import Place, place_of_host, place_of_ip
 from pknd.sizes import format_size
 
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
@@ -222,7 +222,7 @@ def _target(url: URL, location: str) -> URL:
 def _too_near(host: str, place: Place) -> FetchError:
     where = "this machine" if place is Place.THIS_MACHINE else "a private network"
     return FetchError(
-        "private-address",
+        TOO_NEAR,
         f"{host} leads to an address of {where}, so it is not fetched",
         "if you mean a machine of your own, give its numeric address",
     )

@@ -12,6 +12,8 @@ import aiohttp
 from pkn_protocol.control.errors import ErrorCode
 from pknd.errors import DomainError
 
+TOO_NEAR = "private-address"
+"""Code of an address of the internet that leads into a private network."""
 _MOST_RETRY_SECONDS = 30 * 24 * 3600
 """A server that asks for a longer pause has the wrong date."""
 

@@ -15,6 +15,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.bookmarks import has_page
 from pknd.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.items.cuttings import cuttings_of, origin_of
 from pknd.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
@@ -23,6 +24,7 @@ from pknd.store.files import BlockFiles
 from pknd.store.originals import lost_original
 from pknd.store.records import Held, backlinks, versions
 from pknd.store.remarks import remarks_on
+from pknd.store.web_pages import page_text
 from pknd.trust.view import PeopleView
 
 _MOST_BACKLINKS = 50
@@ -96,6 +98,8 @@ def detail_of(
         linked=tuple(_linked(db, item)),
         text=text,
         text_state=state,
+        page_text=page_text(db, record),
+        has_page=has_page(record),
         cuttings=cuttings,
         cut_from=origin_of(db, item, view),
         lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
 
+from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.items import (
@@ -22,6 +23,7 @@ from pkn_protocol.control.items import (
     TagCount,
     Tags,
 )
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text
@@ -37,12 +39,14 @@ from pknd.authoring.remarks import Remarks
 from pknd.authoring.retract import Retracting
 from pknd.authoring.sources import note_on_edit
 from pknd.authoring.successors import continued, note_on_others
+from pknd.authoring.web_pages import PageFetcher, WebPage
 from pknd.capture.tags import clean_tags
 from pknd.config.file import ConfigFile
 from pknd.contents.fetcher import Fetcher
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.importing.file_selection import check_secret
+from pknd.items.bookmarks import BookmarkList
 from pknd.items.content_reader import ContentReader
 from pknd.items.detail import detail_of
 from pknd.items.history import history_of
@@ -79,6 +83,7 @@ class Items:
         remarks: Remarks,
         fetcher: Fetcher,
         media: Media,
+        pages: PageFetcher,
         *,
         holders: Callable[[], Holders],
         related: RelatedTo,
@@ -93,6 +98,8 @@ class Items:
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
         self._related = related
         self._media = media
+        self._pages = pages
+        self._bookmarks = BookmarkList(env.store.files)
         self._retracting = Retracting(env, people, publisher)
         self._clock_warning = clock_warning
 
@@ -102,14 +109,19 @@ class Items:
         default, publisher, me = self._config.config.default_audience, self._publisher, self._env.keys.author
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        ready = await asyncio.to_thread(prepare, self._env.store, publisher, request, me=me, default=default)
+        page = WebPage()
+        if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
+            page = await self._pages.fetch(request.url)
+        ready = await asyncio.to_thread(
+            prepare, self._env.store, publisher, request, page, me=me, default=default
+        )
         if isinstance(ready, Unchanged):
             if ready.moved is not None:
                 old, new = ready.moved
                 await self._env.store.write(lambda db: move_source(db, old, new))
             if returned := ready.returned:
                 await self._env.store.write(lambda db: put_sources(db, returned))
-            return await self.told(ready.record, (), unchanged=True)
+            return await self.told(ready.record, ready.notes, unchanged=True)
         planned, made = ready
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, request.text, planned.draft.audience)
@@ -186,6 +198,10 @@ class Items:
             )
 
         return await self._env.store.read(work)
+
+    async def bookmarks(self, wanted: BookmarkFilter) -> Bookmarks:
+        view, now = self._people.view, self._env.now()
+        return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
 
     async def show(self, ref: str, *, fetch: bool, timeout_s: float) -> ItemDetail:
         held = await self._env.store.read(lambda db: find_item(db, ref))

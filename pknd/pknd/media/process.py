@@ -1,6 +1,6 @@
 """A process that reads pictures, recordings, films and PDFs: `python -m pknd.media.process`.
 
-With the argument `feeds` it reads feeds instead, by other libraries.
+With the argument `feeds` or `articles` it reads feeds or web pages instead, by other libraries.
 
 Such files come from others, and the libraries that read them have had faults that let a file run code. So
 they run here, with no more than the bytes of one file. Once it has begun, the process can open no file and no
@@ -85,9 +85,9 @@ class _Far(io.RawIOBase):
         return len(data)
 
 
-def serve(requests: BinaryIO, replies: BinaryIO, *, feeds: bool = False) -> None:
+def serve(requests: BinaryIO, replies: BinaryIO, formats: str = "media") -> None:
     """Answer until there is nothing more."""
-    answered = _feed_answers() if feeds else _media_answers()
+    answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
     _confine()
     while True:
         _, data = receive(requests)
@@ -127,6 +127,12 @@ def _feed_answers() -> _Answers:
     }
 
 
+def _article_answers() -> _Answers:
+    from pknd.media.articles import read_article
+
+    return {"article": lambda file, _: read_article(file.read())}
+
+
 def _confine() -> None:
     limits = {
         resource.RLIMIT_AS: MEMORY_BYTES,
@@ -146,6 +152,6 @@ def _confine() -> None:
 
 if __name__ == "__main__":
     try:
-        serve(sys.stdin.buffer, sys.stdout.buffer, feeds="feeds" in sys.argv)
+        serve(sys.stdin.buffer, sys.stdout.buffer, *sys.argv[1:])
     except EOFError:
         sys.exit(0)

@@ -20,6 +20,7 @@ from pknd.search.local import phrase_verdict
 from pknd.search.query_filters import admits, wanted_by
 from pknd.search.texts import TextOf
 from pknd.store.records import Filter, Held
+from pknd.store.web_pages import counted_page
 from pknd.trust.view import PeopleView
 
 K = TypeVar("K", bound=Hashable)
@@ -89,7 +90,8 @@ class Questions(Generic[K]):
         text: str | None = None
         read = False
         for key in self._standing.matching(
-            terms_of(without_sketch(record) if doubted else record), item.lang or ""
+            terms_of(without_sketch(record) if doubted else record, page=counted_page(db, record)),
+            item.lang or "",
         ):
             question, query = self._questions[key], self._queries[key]
             if seq <= question.after or not admits(replace(question.wanted, now=now(key)), record):

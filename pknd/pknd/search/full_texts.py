@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import full_text_score
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
@@ -46,7 +47,8 @@ def scored_by_texts(
         if place >= MOST_READ or not isinstance(item, Item) or hit.held.record.author in doubted:
             found.append(hit)
             continue
-        size = 0 if item.payload is None else item.payload.size
+        # The note of a bookmark is only a part of what it is found by.
+        size = 0 if item.payload is None or has_page(hit.held.record) else item.payload.size
         text = text_of(db, hit.held) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
         score = None if text is None else full_text_score(item, text, query, statistics)
         if score is None:

@@ -20,7 +20,7 @@ from pkn_protocol.search.scoring import Statistics
 from pknd.search.plain_passages import plain_passage
 from pknd.search.ratings import Ratings
 from pknd.search.strangers import LeftOut
-from pknd.search.texts import TEXT_BYTES, TextOf, without_heading
+from pknd.search.texts import TEXT_BYTES, PartialText, TextOf, without_heading
 from pknd.store.blocks import is_complete
 from pknd.store.index.index import IndexReader, collection
 from pknd.store.index.scores import Matches
@@ -296,7 +296,7 @@ def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
     if all(any(has_phrases(field, [phrase]) for field in fields) for phrase in query.phrases):
         return True
     whole = text is not None and (item.payload is None or item.payload.size <= TEXT_BYTES)
-    return False if whole else None
+    return False if whole and not isinstance(text, PartialText) else None
 
 
 def _with_passage(

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, text_stems, without_sketch
 from pkn_protocol.search.rank import rank
 from pkn_protocol.text.sketch import Sketch
@@ -22,6 +23,7 @@ from pknd.search.results import Findings
 from pknd.search.texts import TEXT_BYTES
 from pknd.store.records import Held, get
 from pknd.store.versions import PUBLIC_SCOPE
+from pknd.store.web_pages import counted_page
 from pknd.trust.view import CurrentView, PeopleView
 
 
@@ -109,7 +111,8 @@ class PeerAnswers:
             if not admits(state.wanted, record):
                 continue
             found_by = without_sketch(record) if record.author in view.doubted else record
-            text = text_score(found_by, state.query, state.statistics, _stems_here(db, one, state))
+            stems = None if has_page(record) else _stems_here(db, one, state)
+            text = text_score(found_by, state.query, state.statistics, stems, counted_page(db, record))
             if text is None:
                 continue
             verdict = _verdict(db, one, state)

@@ -36,7 +36,7 @@ class Responder:
         self._people = people
         self._sync = sync
         self._withheld = withheld
-        self._texts = Texts(env.store.files)
+        self._texts = Texts(env.store.files, for_peers=True)
         self.forwarder = Forwarder(env, people, network)
 
     async def answer(self, link: PeerLink, ask: m.Ask) -> AsyncIterator[m.Answers]:

@@ -7,10 +7,12 @@ from collections.abc import Callable
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.bookmarks import has_page
 from pknd.capture.html import seen_text
 from pknd.contents.content import read_text
 from pknd.store.files import BlockFiles
 from pknd.store.records import Held
+from pknd.store.web_pages import page_text
 
 TEXT_BYTES = 512 * 1024
 """Beginning of a text in which phrases and passages are looked for."""
@@ -23,14 +25,27 @@ TextOf = Callable[[sqlite3.Connection, Held], str | None]
 here."""
 
 
+class PartialText(str):
+    """Note and excerpt of a bookmark without its page. A phrase that it lacks may still be in the page."""
+
+    __slots__ = ()
+
+
 class Texts:
-    def __init__(self, files: BlockFiles) -> None:
+    """Reader of texts. `for_peers` leaves out the pages of bookmarks, which passages would copy."""
+
+    def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
+        self._for_peers = for_peers
         self._files = files
 
     def of(self, db: sqlite3.Connection, held: Held) -> str | None:
         """Return the visible text of an item; None if it is not here."""
         item = held.record.body
         text = read_text(db, self._files, held, most=TEXT_BYTES)
+        if isinstance(item, Item) and has_page(held.record):
+            page = None if self._for_peers else page_text(db, held.record)
+            both = f"{text or ''}\n\n{without_heading(page or item.excerpt, item.title)}".strip()
+            return PartialText(both) if page is None else both
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
         return seen_text(text, item.payload.type)

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.believed import PDF
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import IndexedText, plain_terms, terms_of, text_stems, without_sketch
 from pknd.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.capture.html import seen_text
@@ -121,8 +122,8 @@ def change_of(one: Unread) -> Change:
     if one.text is not None and item.payload is not None:
         text = text_stems(item, seen_text(one.text, item.payload.type))
     after = terms_of(believed, text)
-    if after.length != before.length:
-        # Each posting says how long its document is.
+    if after.length != before.length or has_page(one.record):
+        # Each posting says how long its document is. The index alone knows whether the words of a page count.
         return Change(one, text, anew=True)
     added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
     dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]

@@ -28,7 +28,7 @@ from pknd.store.sources import forget_sources
 
 SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
-    *("feed", "feed_entry", "enclosure", "served_feed"),
+    *("feed", "feed_entry", "enclosure", "served_feed", "web_page"),
 )
 """Tables of what the user has set up and the daemon has learnt: taken over as they are."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record")

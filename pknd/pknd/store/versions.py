@@ -21,6 +21,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.text.sketch import Sketch
 from pknd.store.index.index import add_document, remove_document
 from pknd.store.records import ITEM_KIND_LIST, get_row
+from pknd.store.web_pages import reindex_pages
 
 PUBLIC_SCOPE = b""
 _PAGE = "page"
@@ -79,6 +80,7 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
     held = {author for (author,) in db.execute("SELECT author FROM near")}
     db.executemany("DELETE FROM near WHERE author = ?", [(author,) for author in held - wanted])
     db.executemany("INSERT INTO near (author) VALUES (?)", [(author,) for author in wanted - held])
+    reindex_pages(db, wanted ^ held)
     pages = {
         item
         for author in wanted ^ held

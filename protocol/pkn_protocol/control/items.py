@@ -19,7 +19,8 @@ class PublishRequest:
 
     `secret`: also what holds keys or passwords, which is refused otherwise unless it is private. `copy`: keep
     the content of `path` here, so that the file need not stay; MOST_COPIED_BYTES at most. `keep_metadata`: a
-    picture or a film keeps what its camera wrote into it, the place among it, also for others.
+    picture or a film keeps what its camera wrote into it, the place among it, also for others. `fetch`:
+    read the page of a bookmark, for its title, an excerpt and its words.
     """
 
     path: str | None = None
@@ -34,6 +35,7 @@ class PublishRequest:
     secret: bool = False
     copy: bool = False
     keep_metadata: bool = False
+    fetch: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +214,8 @@ class ItemDetail:
     `cut_from` is the item that this one is a cutting of, where it is here.
     `lost_original` says what has become of the own file that the content is read from, if it is not what it
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
-    that is here and has them. `cover`: a recording has a picture.
+    that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
+    at `url`. `page_text` is its readable text, on the machine that fetched it.
     """
 
     id: str
@@ -263,6 +266,8 @@ class ItemDetail:
     pages: int | None = None
     cover: bool = False
     cut_from: Cutting | None = None
+    has_page: bool = False
+    page_text: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -90,10 +90,20 @@ def _read_item(fields: Fields) -> Item:
         url=fields.optional_text("url", limits.URL_BYTES),
         name=fields.optional_text("name", limits.NAME_BYTES),
         vectors=_read_vectors(fields.take("vectors")),
+        page_sketch=_read_page_sketch(fields),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
+
+
+def _read_page_sketch(fields: Fields) -> bytes | None:
+    # Earlier programs accept any value here. One of another type stays an unknown field.
+    value = fields.rest.get("page_sketch")
+    if not isinstance(value, bytes):
+        return None
+    fields.take("page_sketch")
+    return value
 
 
 def _read_vectors(value: Value | None) -> tuple[Vector, ...]:
@@ -119,6 +129,7 @@ def _write_item(body: Body) -> dict[str, Value]:
         "lang": body.lang,
         "excerpt": body.excerpt or None,
         "sketch": body.sketch,
+        "page_sketch": body.page_sketch,
         "payload": None if body.payload is None else write_payload(body.payload),
         "derived_from": None if body.derived_from is None else CidLink(body.derived_from),
         "links": [CidLink(cid) for cid in body.links] or None,

@@ -55,6 +55,8 @@ class Item:
     url: str | None = None
     name: str | None = None
     vectors: tuple[Vector, ...] = ()
+    page_sketch: bytes | None = None
+    """The words of the web page at `url`."""
 
 
 @dataclass(frozen=True, slots=True)

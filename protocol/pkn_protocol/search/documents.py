@@ -39,10 +39,11 @@ class Terms:
     names: dict[int, int] = field(default_factory=dict)
 
 
-def terms_of(record: Record, text: Sketch | None = None) -> Terms:
+def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = None) -> Terms:
     """What a record is found by: its sketch, its tags, and title and file name where there is no sketch.
 
-    `text` has all stems of the text, where that is here, and takes the place of the sketch.
+    `text` has all stems of the text, where that is here, and takes the place of the sketch. `page` has the
+    stems of a bookmark's page, where they count.
 
     A sketch that cannot be decoded, or cannot be that of a text (`counted_sketch`), counts as none. A tag's
     stem counts once, in class 0, unless the text has it.
@@ -51,6 +52,10 @@ def terms_of(record: Record, text: Sketch | None = None) -> Terms:
     item = record.body
     if not isinstance(item, Item):
         return terms
+    if page is not None:
+        for stem, kind in page.classes.items():
+            terms.classes[stem] = max(kind, terms.classes.get(stem, 0))
+        terms = Terms(terms.classes, length_of(terms.length + page.length, ()))
     names = names_of(item)
     for stem in names:
         terms.classes.setdefault(stem, 0)
@@ -133,14 +138,18 @@ def best_class(term: Term, classes: Mapping[int, int]) -> int | None:
 
 
 def text_score(
-    record: Record, query: Query, statistics: Statistics, text: Sketch | None = None
+    record: Record,
+    query: Query,
+    statistics: Statistics,
+    text: Sketch | None = None,
+    page: Sketch | None = None,
 ) -> float | None:
-    """The score of a record; None where it does not match. `text`: see `terms_of`.
+    """The score of a record; None where it does not match. `text`, `page`: see `terms_of`.
 
     It has to have a term of the query, no excluded one, and all words of phrases (but stop words of its
     language). Whether these words follow one another only the text can say.
     """
-    terms = terms_of(record, text)
+    terms = terms_of(record, text, page)
     lang = getattr(record.body, "lang", None) or ""
     if not has_words(query, terms, lang):
         return None

@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
+from pkn_protocol.search.bookmarks import address_of
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, BadSketch, decode_sketch
 
 NEAR = 0.8
@@ -62,19 +63,19 @@ class Variants:
         less, or a stranger could hide what a friend wrote behind a copy of it."""
         groups: list[VariantGroup] = []
         sketches = _Sketches([self._classes(one.record) for one in ranked])
-        by_id: dict[Cid, list[int]] = defaultdict(list)
+        by_id: dict[Cid | str, list[int]] = defaultdict(list)
         alike: dict[int, list[int]] = defaultdict(list)
         for place, one in enumerate(ranked):
             near = {
                 *alike.pop(place, ()),
-                *(group for cid in _ids(one.record) for group in by_id.get(cid, ())),
+                *(group for cid in _keys(one.record) for group in by_id.get(cid, ())),
             }
             found = self._group_of(one, groups, sorted(near))
             if found is not None:
                 group, likeness = found
                 groups[group].variants.append((one, likeness))
             elif len(groups) < most:
-                for cid in _ids(one.record):
+                for cid in _keys(one.record):
                     by_id[cid].append(len(groups))
                 for other in sketches.near(place):
                     alike[other].append(len(groups))
@@ -96,6 +97,13 @@ class Variants:
         one, two = shown.body, other.body
         if not isinstance(one, Item) or not isinstance(two, Item):
             return None
+        here, there = address_of(shown), address_of(other)
+        if here is not None and there is not None:
+            if here != there:
+                return None
+            # Of one author they may be episodes of a podcast, which all name its home page.
+            if shown.author != other.author:
+                return Likeness.SAME
         if one.payload is not None and two.payload is not None and one.payload.cid == two.payload.cid:
             return Likeness.SAME
         mine, theirs = self._classes(shown), self._classes(other)
@@ -226,6 +234,11 @@ class _Sketches:
         alike = common >= least * (self._weights[first:last] + weight - common)
         places = self._places[first:last][alike]
         return [int(other) for other in places if other > place]
+
+
+def _keys(record: Record) -> list[Cid | str]:
+    address = address_of(record)
+    return [*_ids(record), *([] if address is None else [address])]
 
 
 def _ids(record: Record) -> Iterator[Cid]:

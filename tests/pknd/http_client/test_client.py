@@ -16,7 +16,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pknd.capture.encodings import decode_page
 from pknd.http_client.client import HttpClient, Limits, Validators
 from pknd.http_client.failures import FetchError
-from pknd.http_client.places import Place, place_of_host, place_of_ip
+from pknd.places import Place, place_of_host, place_of_ip
 from tests.pknd.http_client.site import Site, redirect, serving, told
 
 

@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from pkn_protocol.number_sets import are_among, distinct
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import length_of, plain_terms, tag_stems, terms_of, without_sketch
 from pkn_protocol.search.names import names_of
 from pkn_protocol.text.sketch import BadSketch, Sketch
@@ -39,6 +40,7 @@ from pknd.store.index.postings import (
     postings_of_sketches,
 )
 from pknd.store.rows import insert_rows, select_in
+from pknd.store.web_pages import counted_page
 
 _Head: TypeAlias = tuple[int, int, bool, str]
 """A row of `document`: number, length in stems, whether it is public, language tag."""
@@ -70,7 +72,11 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     where they are believed."""
     doubted = doubted_among(db, {one.record.author for one in documents})
     # Sketches are decoded together, which is quicker than one by one.
-    undecoded = [one for one in documents if one.text is None and one.record.author not in doubted]
+    undecoded = [
+        one
+        for one in documents
+        if one.text is None and one.record.author not in doubted and not has_page(one.record)
+    ]
     sketched, decoded = _sketched(undecoded)
     by_sketch = {one.doc: one for one in sketched if one is not None}
     heads: list[_Head] = []
@@ -85,7 +91,9 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
                 others.append(IndexedTerms(one.rowid, {}, found.length, one.public, names_of(item)))
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
-        terms = plain_terms(believed) if one.plain else terms_of(believed, one.text)
+        terms = (
+            plain_terms(believed) if one.plain else terms_of(believed, one.text, counted_page(db, one.record))
+        )
         others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
         heads.append((one.rowid, terms.length, one.public, lang))
     postings = joined([postings_of_sketches(sketched, decoded), postings_of(others)])
