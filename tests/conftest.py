@@ -41,6 +41,10 @@ def _lacks(what: str) -> str | None:
         return None if shutil.which("chromium") else "Chromium is not installed"
     if what == "ffmpeg":
         return None if shutil.which("ffmpeg") else "ffmpeg is not installed"
+    if what == "miniupnpd":
+        return (
+            None if shutil.which("miniupnpd") and shutil.which("nft") else "miniupnpd or nft is not installed"
+        )
     if what == "root":
         return None if os.geteuid() == 0 else "it needs root"
     if what == "namespaces":

@@ -70,6 +70,7 @@ from pknd.people.identity import Identity
 from pknd.people.recovery import Recovery
 from pknd.people.recovery_writer import RecoveryWriter
 from pknd.people.service import People
+from pknd.port_mapping.mapper import PortMapper
 from pknd.retention import Retention
 from pknd.search.discovering import Discovering
 from pknd.search.reading import TextReader
@@ -174,6 +175,7 @@ class Daemon:
         await sync.start()
         self.blocks = BlockProvider(env, sync.may_see)
         self.network = network = await _network(env)
+        self.port_mapper = PortMapper(config, lambda: network.port, env.random_bytes)
         self.candidates = candidates = NeighbourCandidates(people, sync, network)
         self.dialer = dialer = Dialer(
             env.keys.device,
@@ -242,7 +244,9 @@ class Daemon:
 
     def _loops(self) -> dict[str, Callable[[], Awaitable[None]]]:
         """Collect the loops that run as long as the daemon does, by their names in the log."""
-        local_network = LocalNetwork(self._config, self.network, self.discovery, self.dialer, self.joining)
+        local_network = LocalNetwork(
+            self._config, self.network, self.discovery, self.dialer, self.joining, self.port_mapper
+        )
         upkeep = Upkeep(self._env, self.people, self.recovery, self.retention, self.dialer, self.candidates)
         loops: dict[str, Callable[[], Awaitable[None]]] = {
             "sync": self.sync.run,
@@ -254,6 +258,7 @@ class Daemon:
             "news": self.gatherer.run,
             "feeds": self.refresher.run,
             "dial": self.dialer.run,
+            "port": self.port_mapper.run,
             "join": self.joining.run,
             "watch": local_network.watch,
             "maintain": upkeep.run,
@@ -382,6 +387,7 @@ class Daemon:
     async def _config_changed(self, config: Config) -> None:
         """Pass on that a setting has changed."""
         self.backups.changed()
+        self.port_mapper.look_again()
         if config.name is not None:
             await self.identity.rename(config.name)
             await self.people.refresh()

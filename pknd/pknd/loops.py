@@ -21,6 +21,7 @@ from pknd.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.peers.network_watch import NetworkWatch
 from pknd.people.recovery import Recovery
 from pknd.people.service import People
+from pknd.port_mapping.mapper import PortMapper
 from pknd.retention import Retention
 
 PAUSE_SECONDS = 5.0
@@ -75,6 +76,7 @@ class LocalNetwork:
     discovery: LocalDiscovery
     dialer: Dialer
     joining: Joining
+    port_mapper: PortMapper
 
     async def announce(self) -> None:
         """Announce this device by mDNS, and look for others."""
@@ -94,6 +96,7 @@ class LocalNetwork:
         log.event("network.changed", reason=reason)
         # Connections may have died without a word. A peer that does not answer is dialled again.
         self.network.check_all()
+        self.port_mapper.look_again()
         if self.config.config.mdns and self.discovery.announcement is not Announcement.OFF:
             await self.discovery.restart(self.config.config.listen.host, self.network.port)
         self.dialer.retry_all()

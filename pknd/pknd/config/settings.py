@@ -75,6 +75,7 @@ class Config:
     name: str | None
     listen: Listen
     mdns: bool
+    open_port: bool
     default_audience: str
     keep_metadata: bool
     lang: str
@@ -178,6 +179,13 @@ SETTINGS: dict[str, SettingRule] = {
         "mdns = false",
         "Announce this daemon on the local network, and look for others there.",
         needs_restart=True,
+    ),
+    "open_port": SettingRule(
+        _switch,
+        "true",
+        "true or false",
+        "open_port = false",
+        "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP.",
     ),
     "default_audience": SettingRule(
         _one_of(*AUDIENCES),
