@@ -39,14 +39,15 @@ def export_folder(
     tags: tuple[str, ...],
     kind: str | None,
     since: int | None,
-) -> None:
-    """Export to a folder, and print the summary.
+    shape: Callable[..., ExportRequest] = ExportRequest,
+) -> int:
+    """Export to a folder, print the summary, and return the number of items.
 
     Raises:
         AlreadyTold: some files were not written.
     """
     path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
-    request = ExportRequest(path, everybody, author, tags, None if kind is None else Kind(kind), since)
+    request = shape(path, everybody, author, tags, None if kind is None else Kind(kind), since)
     reply = run_work(app, path_of("export", form), to_json(request, defaults=False), "exporting")
     summary = read(ExportSummary, reply)
     if app.json:
@@ -58,6 +59,7 @@ def export_folder(
             f"{summary.unchanged} unchanged{removed}"
         )
     finish_export(app, [*summary.kept, *summary.missing])
+    return summary.items
 
 
 def finish_export(app: App, left_out: Sequence[FileNote]) -> None:

@@ -15,7 +15,13 @@ from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
-from pkn_protocol.control.exporting import BundleRequest, BundleWritten, ExportRequest, ExportSummary
+from pkn_protocol.control.exporting import (
+    BundleRequest,
+    BundleWritten,
+    ExportRequest,
+    ExportSummary,
+    SiteRequest,
+)
 from pkn_protocol.control.feeds import (
     AddedFeeds,
     AddFeedRequest,
@@ -190,6 +196,8 @@ class ExportService(Protocol):
     """Items in formats that need no pkn. Each method yields progress and, last, its summary."""
 
     def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]: ...
+
+    def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]: ...
 
     def bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]: ...
 

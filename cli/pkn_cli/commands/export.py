@@ -7,6 +7,7 @@ import click
 from pkn_cli.commands.export_bundle import export_bundle
 from pkn_cli.commands.export_feed import export_feed
 from pkn_cli.commands.export_markdown import export_markdown
+from pkn_cli.commands.export_site import export_site
 
 
 @click.group("export")
@@ -16,6 +17,7 @@ def export() -> None:
 
 for _subcommand in (
     export_markdown,
+    export_site,
     export_bundle,
     export_feed,
 ):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from pkn_protocol.control.exporting import BundleRequest, ExportRequest
+from pkn_protocol.control.exporting import BundleRequest, ExportRequest, SiteRequest
 from pknd.control.replies import Streams
 from pknd.control.requests import check_path, read_shape
 from pknd.control.work import work_events
@@ -17,9 +17,18 @@ def routes(exports: ExportService, streams: Streams) -> list[web.RouteDef]:
         check_path(wanted.path)
         return await streams.answer(request, work_events(exports.markdown(wanted)))
 
+    async def site(request: web.Request) -> web.StreamResponse:
+        wanted = await read_shape(request, SiteRequest)
+        check_path(wanted.path)
+        return await streams.answer(request, work_events(exports.site(wanted)))
+
     async def bundle(request: web.Request) -> web.StreamResponse:
         wanted = await read_shape(request, BundleRequest)
         check_path(wanted.path)
         return await streams.answer(request, work_events(exports.bundle(wanted)))
 
-    return [web.post("/v1/export/markdown", markdown), web.post("/v1/export/bundle", bundle)]
+    return [
+        web.post("/v1/export/markdown", markdown),
+        web.post("/v1/export/site", site),
+        web.post("/v1/export/bundle", bundle),
+    ]

@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+import importlib
 from collections.abc import AsyncGenerator
+from contextlib import aclosing
 
-from pkn_protocol.control.exporting import BundleRequest, BundleWritten, ExportRequest, ExportSummary
+from pkn_protocol.control.exporting import (
+    BundleRequest,
+    BundleWritten,
+    ExportRequest,
+    ExportSummary,
+    SiteRequest,
+)
 from pkn_protocol.control.work import Progress
 from pknd.environment import Environment
 from pknd.exporting.bundle_out import BundleExport
@@ -21,6 +30,15 @@ class Exports:
 
     def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
         return MarkdownExport(self._env, self._people, self._contents).run(request)
+
+    async def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+        # Templates and their library stay out of the memory of most daemons.
+        await asyncio.to_thread(importlib.import_module, "pknd.exporting.site.export")
+        from pknd.exporting.site.export import SiteExport
+
+        async with aclosing(SiteExport(self._env, self._people.view, self._contents, request).run()) as steps:
+            async for step in steps:
+                yield step
 
     def bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
         return BundleExport(self._env, self._people, self._contents).run(request)

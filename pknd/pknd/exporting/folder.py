@@ -10,6 +10,7 @@ from hashlib import sha256
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.exporting import ExportSummary
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
 from pknd.capture.export_notes import NOTE_NAME, ExportNote, NotedFields, NotedFile, note_text, read_note
@@ -57,16 +58,24 @@ class ExportFolder:
                 found[parse_cid(noted.item)] = path
         return found
 
+    def wrote(self, path: str) -> bool:
+        """Tell whether the last export wrote a file."""
+        return path in self._before
+
+    def summary(self, items: int, missing: Iterable[FileNote]) -> ExportSummary:
+        counts = self.written, self.unchanged, self.removed
+        return ExportSummary(str(self.root), items, *counts, tuple(self.kept), tuple(missing))
+
     def write(
         self,
         path: str,
-        item: Cid,
+        item: Cid | None,
         content: bytes | Iterable[bytes],
         *,
         time: int,
         fields: NotedFields | None = None,
     ) -> None:
-        """Write a file of an item, unless it has these bytes already or is not ours; `time` in ms.
+        """Write a file, unless it has these bytes already or is not ours; `time` in ms.
 
         Raises:
             DomainError: the disk refused.
@@ -78,7 +87,7 @@ class ExportFolder:
                 return
             part = self.root / _PART_NAME
             digest = sha256(content).hexdigest() if isinstance(content, bytes) else _written(part, content)
-            noted = NotedFile(cid_text(item), digest, fields)
+            noted = NotedFile("" if item is None else cid_text(item), digest, fields)
             there = _digest_at(target)
             if there == noted.digest:
                 self.unchanged += 1

@@ -60,15 +60,7 @@ class MarkdownExport:
             await asyncio.to_thread(self._write, batch, layout, folder, absent.missing, view)
             yield Progress(at + len(batch), len(items), batch[-1].path)
         await asyncio.to_thread(folder.finish)
-        yield ExportSummary(
-            request.path,
-            len(items),
-            folder.written,
-            folder.unchanged,
-            folder.removed,
-            tuple(folder.kept),
-            tuple(absent.missing.values()),
-        )
+        yield folder.summary(len(items), absent.missing.values())
 
     def _lay_out(
         self, request: ExportRequest, view: PeopleView, folder: ExportFolder, db: sqlite3.Connection

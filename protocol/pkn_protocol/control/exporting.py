@@ -24,6 +24,15 @@ class ExportRequest:
 
 
 @dataclass(frozen=True, slots=True)
+class SiteRequest(ExportRequest):
+    """Of the chosen items only the public ones are written. `title` names the site, by default after the
+    user. `base` is the address where the site will lie; without it the links of its feed are relative."""
+
+    title: str = ""
+    base: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class ExportSummary:
     """`items` were chosen; of their files so many were `written` or are `unchanged`. `removed` counts files
     of items that are no longer here. `kept` are files that no export wrote, or that were changed since: they

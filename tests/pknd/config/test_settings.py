@@ -27,7 +27,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         name="Ada",
         listen=Listen("127.0.0.1", 7867),
         mdns=False,
-            open_port=False,
+        open_port=False,
         default_audience="public",
         keep_metadata=True,
         lang="de",
