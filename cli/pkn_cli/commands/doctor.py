@@ -59,6 +59,8 @@ def _findings(app: App) -> Iterator[Finding]:
         status = read(Status, app.client.get(path_of("status")))
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.state(status, app.typed)
+        if status.clock_off_s is None:
+            yield machine.clock(app.home)
         yield from daemon.network(read(Peers, app.client.get(path_of("peers"))), app.typed)
     except NotRunning as failure:
         yield Finding("daemon", failure.message, app.typed("up"))

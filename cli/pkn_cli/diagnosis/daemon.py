@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.diagnosis.machine import firewalls, opening
 from pkn_cli.output.amounts import count, span
-from pkn_protocol.control.people import Announcement, Found, Peers
+from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import Status
 
 Typed = Callable[[str], str]
@@ -44,7 +44,7 @@ def state(status: Status, typed: Typed) -> Iterator[Finding]:
 
 def network(known: Peers, typed: Typed, *, root: Path = Path("/")) -> Iterator[Finding]:
     """Check whether peers can find and reach this machine."""
-    online = count(sum(peer.rtt_ms is not None for peer in known.peers), "peer")
+    online = count(sum(peer.state is PeerState.ONLINE for peer in known.peers), "peer")
     hosts = [address.rpartition(":")[0].strip("[]") for address in known.listen]
     reachable = [host for host in hosts if not _is_loopback(host)]
     if not reachable:
