@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import click
@@ -97,16 +98,32 @@ def _settings(app: App) -> Words:
         yield setting.key, setting.meaning
 
 
-def _audiences(_: App) -> Words:
+def _circles(app: App) -> Words:
+    from pkn_cli.client import path_of
+    from pkn_cli.reading import read
+    from pkn_protocol.control.circles import Circles
+
+    for circle in read(Circles, app.client.get(path_of("circles"))).circles:
+        if circle.joined:
+            yield circle.name, "a circle"
+
+
+def _audiences(app: App) -> Words:
+    from pkn_cli.failures import Failure
+
     yield "trusted", "the people you trust"
     yield "public", "everybody"
     yield "private", "only you"
+    with suppress(Failure):
+        yield from _circles(app)
+        yield from _people(app)
 
 
 COMPLETED = {
     **dict.fromkeys(("item", "question", "others"), Completed(_items)),
-    **dict.fromkeys(("person", "author"), Completed(_people)),
+    **dict.fromkeys(("person", "people", "author"), Completed(_people)),
     "tags": Completed(_tags),
+    "circle": Completed(_circles),
     "key": Completed(_settings),
     "audience": Completed(_audiences),
 }

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.circles import Circles
+from pkn_protocol.control.codec import from_json
 from pkn_protocol.control.people import People
 from pkn_protocol.control.summaries import ItemList
 from tests.cli.daemon import FakeDaemon
@@ -52,6 +54,13 @@ def test_bash_completes_names_and_items(home: Path, known: FakeDaemon) -> None:
     assert _in_shell(home, "bash", _BASH.format(words="pkn trust a")) == [r"Ada\ Byron"]
     assert len(_in_shell(home, "bash", _BASH.format(words="pkn show ''"))) == 1
     assert "--since" in _in_shell(home, "bash", _BASH.format(words="pkn list --s"))
+
+
+def test_circles_and_people_are_audiences(home: Path, known: FakeDaemon) -> None:
+    owner = {"id": "did:key:z", "name": "Me"}
+    circle = {"name": "anglers", "owner": owner, "mine": True, "joined": True, "members": [], "items": 0}
+    known.on("GET", "/v1/circles", from_json(Circles, {"circles": [circle]}))
+    assert _in_shell(home, "bash", _BASH.format(words="pkn publish --to a")) == ["anglers", r"Ada\ Byron"]
 
 
 def test_fish_shows_titles_beside_items(home: Path, known: FakeDaemon) -> None:
