@@ -48,7 +48,10 @@ def install(app: App) -> None:
 
 @command("remove", prints="that the service is not installed.", examples=["pkn service remove"])
 def remove(app: App) -> None:
-    """Remove the service. A running daemon continues until pkn down."""
+    """Remove the service.
+
+    On Linux a running daemon continues until pkn down. macOS stops it with its service.
+    """
     manager = _manager(app)
     if manager.file.exists():
         manager.remove()

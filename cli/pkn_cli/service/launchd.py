@@ -46,7 +46,6 @@ def agent(label: str, command: Sequence[str], errors: Path) -> bytes:
             "ProgramArguments": list(command),
             "RunAtLoad": True,
             "KeepAlive": {"SuccessfulExit": False},
-            "ProcessType": "Background",
             "StandardErrorPath": str(errors),
         }
     )
