@@ -49,13 +49,12 @@ def plain_filters() -> _Decorator:
         ),
         click.option("--author", metavar="PERSON", help="Only items by this person."),
         click.option("--kind", type=click.Choice(KINDS), help="Only items of this kind."),
-        click.option(
-            "--since",
-            callback=_moment,
-            metavar="WHEN",
-            help="Only items since a date (2026-03-01), or of the last 12h, 7d, 2w, 1y.",
-        ),
+        since("Only items since a date (2026-03-01), or of the last 12h, 7d, 2w, 1y."),
     )
+
+
+def since(help_text: str) -> _Decorator:
+    return _all(click.option("--since", callback=_moment, metavar="WHEN", help=help_text))
 
 
 def audience(help_text: str) -> _Decorator:

@@ -64,6 +64,7 @@ from pknd.peers.known_devices import NeighbourCandidates
 from pknd.peers.mdns import LocalDiscovery, has_network
 from pknd.peers.service import PeerDirectory
 from pknd.people.circles import NamedCircles
+from pknd.people.device_removal import DeviceRemoval
 from pknd.people.devices import Devices
 from pknd.people.founding_records import founding_records
 from pknd.people.identity import Identity
@@ -84,6 +85,7 @@ from pknd.store.records import OWNER, get
 from pknd.store.served_feeds import served_feeds
 from pknd.store.settings import put_setting
 from pknd.store.store import Store
+from pknd.store.void_records import resume_removals
 from pknd.sync.intake import Taken
 from pknd.sync.service import Sync
 from pknd.web.page import WebPage
@@ -126,6 +128,7 @@ class Daemon:
         env, settings = self._env, self._config.config
         await env.store.write(lambda db: founding_records(db, env, settings.name))
         await env.store.write(lambda db: put_setting(db, OWNER, env.keys.author))
+        await env.store.write(lambda db: resume_removals(db, env.keys.device))
         handlers = await self._make()
         self.browser = WebPage(env, lambda: services)
         services = self._services()
@@ -314,6 +317,7 @@ class Daemon:
             env, people, lambda: own_addresses(config.config.listen.host, network.port)
         )
         self.joins = joins = Joins(env, people, self.joining)
+        self.device_removal = DeviceRemoval(env, people, self.devices, sync)
         self.backups = backups = NightlyBackups(env, config)
         self.report = report = StatusReport(
             env, config, people, identity, self.recovery, sync, network, self.directory, self.clocks, backups
@@ -345,6 +349,7 @@ class Daemon:
             people=people,
             circles=self.circles,
             devices=self.devices,
+            device_removal=self.device_removal,
             invitations=desk,
             joins=joins,
             peers=self.directory,

@@ -53,13 +53,13 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     share_one_heap()
     try:
         # Before there is a home: wrong words change nothing.
-        seed = _read_words() if given.recover else None
+        seed = _read_words() if given.recover or given.new_key else None
         home = open_home(home_folder(given.home))
         lock = HomeLock(home.folder)
         try:
             finish_placing(home.folder)
             if seed is not None:
-                _recover(home, seed)
+                _recover(home, seed, new_key=given.new_key)
             config = ConfigFile(home.config, _settings(given))
             log.configure(
                 config.config.log_level,
@@ -93,13 +93,13 @@ def _read_words() -> bytes:
     return seed_of_words(sys.stdin.read(_MOST_INPUT))
 
 
-def _recover(home: Home, seed: bytes) -> None:
+def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
     from pknd.keys.secrets import recover_keys
     from pknd.store.database import owner_of
 
     in_use = home.database.exists()
     owner = owner_of(home.database) if in_use else None
-    recover_keys(home.keys, seed, random_bytes=os.urandom, in_use=in_use, owner=owner)
+    recover_keys(home.keys, seed, random_bytes=os.urandom, in_use=in_use, owner=owner, new_key=new_key)
 
 
 def _daemon() -> Run:
@@ -127,6 +127,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--recover", action="store_true", help="read your 24 recovery words from standard input first"
     )
+    parser.add_argument("--new-key", action="store_true", help="as --recover, and replace the device key")
     parser.add_argument("--listen", metavar="HOST:PORT", help=f"default {SETTINGS['listen'].default}")
     parser.add_argument(
         "--no-mdns",

@@ -27,7 +27,7 @@ from pknd.people.service import People
 from pknd.search.responder import Responder
 from pknd.search.shared_items import SharedItems
 from pknd.store.people import device_block
-from pknd.sync.service import Sync
+from pknd.sync.service import REMOVED_BY_OWNER, Sync
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +54,8 @@ class PeerHandlers:
     def refusal(self, peer: PeerAuthenticated) -> str | None:
         if self.people.view.trust(peer.author) is Trust.BLOCKED:
             return "not welcome here"
+        if (peer.author, peer.device) in self.people.view.removed:
+            return REMOVED_BY_OWNER
         return self.conduct.refusal(peer.device)
 
     def is_near(self, author: AuthorId) -> bool:

@@ -13,6 +13,7 @@ from typing import Protocol
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
+from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
 from pkn_protocol.control.exporting import (
@@ -304,6 +305,10 @@ class CirclesService(Protocol):
         """Be in a circle that the user has left, or in one of somebody whom they do not trust."""
 
 
+class DeviceRemovalService(Protocol):
+    async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice: ...
+
+
 class DevicesService(Protocol):
     async def devices(self) -> OwnDevices: ...
 
@@ -386,6 +391,7 @@ class Services:
     people: PeopleService
     circles: CirclesService
     devices: DevicesService
+    device_removal: DeviceRemovalService
     invitations: InvitationsService
     joins: JoinsService
     peers: PeersService

@@ -38,7 +38,7 @@ from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree,
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from tests.vectors import channel, connection, invitations, reconciliation, recovery, relayed
+from tests.vectors import channel, connection, invitations, reconciliation, recovery, relayed, removal
 
 FOLDER = Path(__file__).resolve().parent
 AUTHOR = Ed25519Key.from_seed(b"author of vectors".ljust(32, b"."))
@@ -348,6 +348,7 @@ def files() -> dict[str, Any]:
         "payloads.json": payload_vectors(),
         "circles.json": circle_vectors(),
         "recovery.json": recovery.files(),
+        "removal.json": removal.files(),
         "relayed.json": relayed.files(),
         "reconciliation.json": reconciliation.files(),
         "channel.json": channel.files(),

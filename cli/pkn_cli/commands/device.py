@@ -6,6 +6,7 @@ import click
 
 from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
+from pkn_cli.commands.device_remove import remove
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago
 from pkn_cli.output.foreign import harmless
@@ -33,6 +34,8 @@ def list_devices(app: App) -> None:
 
 
 def _state(one: OwnDevice) -> str:
+    if one.removed is not None:
+        return f"removed {ago(one.removed)}"
     if one.this:
         return "this machine"
     if one.connected:
@@ -60,7 +63,7 @@ def rename(app: App, ref: str, name: str) -> None:
     app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
 
 
-for _subcommand in (list_devices, rename):
+for _subcommand in (list_devices, rename, remove):
     device.add_command(_subcommand)
 
 COMMAND = device

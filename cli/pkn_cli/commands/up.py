@@ -33,7 +33,10 @@ from pkn_protocol.control.status import Identity, Status
     "--no-mdns", is_flag=True, help="Do not announce this daemon on the local network or look for others."
 )
 @click.option("--recover", is_flag=True, help="Restore your identity with your 24 recovery words.")
-def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: bool) -> None:
+@click.option(
+    "--new-key", is_flag=True, help="Like --recover, for a home whose device key is stolen or removed."
+)
+def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: bool, new_key: bool) -> None:
     """Start your daemon in the background.
 
     The command returns when the daemon answers. If it is already running, nothing changes. --listen and
@@ -45,11 +48,15 @@ def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: b
     restore.
     """
     options = _options(name, listen, no_mdns)
+    if new_key:
+        recover, options = True, [*options, "--new-key"]
     try:
         status = app.client.get(path_of("status"))
     except NotRunning:
         status = None
     if status is not None:
+        if new_key:
+            raise Failure("conflict", "pknd is running", f"stop it first: {app.typed('down')}")
         if recover:
             raise Failure(
                 "conflict",

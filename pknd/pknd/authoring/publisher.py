@@ -33,6 +33,7 @@ from pknd.store.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, s
 from pknd.store.circles import epoch_of
 from pknd.store.copied_files import put_copy, write_copy
 from pknd.store.ingest import Outcome, Status, ingest
+from pknd.store.refusals import DEVICE_REMOVED
 from pknd.store.sources import Source, SourceFile, move_source, put_sources
 from pknd.store.web_pages import put_page
 from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
@@ -391,6 +392,12 @@ def _bytes_needed(made: Made) -> int:
 def _expect_added(outcome: Outcome, record: Record) -> None:
     if outcome.status is Status.RETRACTED:
         raise DomainError(ErrorCode.RETRACTED, "the item was retracted", "publish it as a new item")
+    if outcome.reason == DEVICE_REMOVED:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this machine was removed from your devices",
+            "stop the daemon, and start it with --new-key",
+        )
     if outcome.status not in (Status.ADDED, Status.KNOWN):
         raise DomainError(
             ErrorCode.CONFLICT,

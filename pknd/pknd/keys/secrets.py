@@ -101,11 +101,13 @@ def recover_keys(
     random_bytes: Callable[[int], bytes],
     in_use: bool = False,
     owner: bytes | None = None,
+    new_key: bool = False,
 ) -> None:
     """Put the author's secret of 24 words into a home, beside a device key that is made if there is none.
 
     `in_use`: the home has a database, and `owner` is the person whose it is, where that is known. Such a home
-    is refused unless its keys are missing. The secret is on the disk until `end_recovery`.
+    is refused unless its keys are missing, or its device is to get a `new_key`. The secret is on the disk
+    until `end_recovery`.
 
     Raises:
         KeysUnusable: the home is in use, or another person's. Nothing was changed.
@@ -121,7 +123,7 @@ def recover_keys(
         )
     has_secret = (folder / _AUTHOR_SECRET).exists() or not is_recovering(folder)
     has_keys = has_secret and all((folder / name).exists() for name in (_DEVICE_SECRET, _AUTHOR_PUBLIC))
-    if in_use and (has_keys or known is None):
+    if in_use and ((has_keys and not new_key) or known is None):
         raise KeysUnusable(
             f"{folder.parent} is in use and needs no recovery",
             Notice("or name another home with --home", NextStep(Step.START)),
@@ -130,7 +132,7 @@ def recover_keys(
     # The secret last: a home without it says what is missing, and the words can be given again.
     _write(folder / _AUTHOR_PUBLIC, public)
     (folder / _RECOVERING).touch(mode=0o600)
-    if not (folder / _DEVICE_SECRET).exists():
+    if new_key or not (folder / _DEVICE_SECRET).exists():
         _write(folder / _DEVICE_SECRET, random_bytes(SEED_BYTES))
     _write(folder / _AUTHOR_SECRET, seed)
 

@@ -15,6 +15,7 @@ from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.store.device_names import device_names, name_device
 from pknd.store.peers import get_peer
+from pknd.store.removed_devices import removed_at
 
 NAME_CHARS = 64
 _LEAST_DIGITS = 4
@@ -73,6 +74,7 @@ class Devices:
                 connected=self._is_connected(device),
                 added=added,
                 last_seen=None if (peer := get_peer(db, device)) is None else peer.last_seen,
+                removed=removed_at(db, keys.author, device),
             )
             for device, added in rows
         )

@@ -43,6 +43,7 @@ from pknd.trust.circles import (
     write_grants,
 )
 from pknd.trust.named_circles import write_roster
+from pknd.trust.renewal import renew_circles, renewals_due
 from pknd.trust.view import PeopleView, read_view
 
 
@@ -71,12 +72,17 @@ class People:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
         me, ceiling = self._env.keys.author, self._max_disk()
         before = self.view.near
+        grants: list[Record] = []
+        if await self._env.store.read(lambda db: renewals_due(db, self._env)):
+            grants = await self._env.store.write(lambda db: renew_circles(db, self._env))
         view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
         if await self._env.store.read(lambda db: free_names(db, view)):
             now = self._env.now()
             await self._env.store.write(lambda db: take_free_names(db, view, now=now))
             view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
         self.view = view
+        if grants and self._publisher is not None:
+            self._publisher.announce_wire(grants)
         if view.near != before:
             # Whose versions of others' pages count has changed with it.
             await self._env.store.write(lambda db: set_near(db, view.near))

@@ -24,6 +24,7 @@ from pknd.channel.fetching import fetch_records
 from pknd.channel.peer_link import PeerLink
 from pknd.environment import Environment
 from pknd.store.records import Filter, get
+from pknd.store.removed_devices import is_void
 
 _SEEN_PERSON = b"pkn query seen 1"
 
@@ -141,6 +142,10 @@ async def _found(
     )
     lacking = [hit.id for hit in hits if hit.id not in held]
     fetched = await _fetch_hits(link, lacking, timeout_s) if lacking else {}
+    if fetched:
+        # The peer may not know that a device was removed.
+        sent = fetched.items()
+        fetched = await env.store.read(lambda db: {cid: one for cid, one in sent if not is_void(db, one[0])})
     found = []
     for hit in hits:
         record, device_block = fetched.get(hit.id) or (held.get(hit.id), b"")

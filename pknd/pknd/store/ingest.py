@@ -17,6 +17,7 @@ from pkn_protocol.records.model import (
     ABOUT_KINDS,
     Comment,
     Device,
+    DeviceRetraction,
     Grant,
     Item,
     Rating,
@@ -35,9 +36,11 @@ from pknd.store.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.store.relayed import opened
 from pknd.store.remarks import add_remark
 from pknd.store.removal import remove_records
+from pknd.store.removed_devices import is_void
 from pknd.store.retract import apply_retraction
 from pknd.store.sums import PeriodRow, add_to_sum
 from pknd.store.versions import PUBLIC_SCOPE, refresh_item
+from pknd.store.void_records import apply_device_retraction
 
 
 def ingest(
@@ -173,6 +176,9 @@ def _apply(
             "INSERT OR IGNORE INTO device (device, author, record) VALUES (?, ?, ?)",
             (body.device, record.author, record.id),
         )
+    elif isinstance(body, DeviceRetraction) and record.audience is None:
+        removal = apply_device_retraction(db, rowid, record, body.device)
+        return Outcome(Status.ADDED, rowid, removed=removal.records)
     elif isinstance(body, Retraction) and record.item is not None:
         removal = apply_retraction(db, record, record.item)
         return Outcome(Status.ADDED, rowid, removed=removal.records)
@@ -196,7 +202,7 @@ def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: C
         (record.item, record.author),
     ).fetchone()
     relayed = None if item is None else opened(record.block)
-    if relayed is not None and retracted(db, relayed.remark) is None:
+    if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
         _take_inner(db, relayed.remark, place, near)
 
 

@@ -95,10 +95,13 @@ def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
 
 
 def devices_of(db: sqlite3.Connection, author: AuthorId) -> list[DeviceId]:
-    return [
-        DeviceId(d)
-        for (d,) in db.execute("SELECT device FROM device WHERE author = ? ORDER BY device", (author,))
-    ]
+    """The devices of a person, without those that they have removed."""
+    rows = db.execute(
+        "SELECT device FROM device WHERE author = ?1"
+        " EXCEPT SELECT device FROM device_retraction WHERE author = ?1 ORDER BY device",
+        (author,),
+    )
+    return [DeviceId(device) for (device,) in rows]
 
 
 def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
@@ -154,6 +154,27 @@ def put_back_state(db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519K
     db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
     put_setting(db, _CAME_BACK, b"%d" % now)
     return changed > 0
+
+
+def forget_states(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void: Collection[Cid]
+) -> None:
+    """Drop the opinions that came back from `void` recovery records alone: a thief may have written those.
+
+    `put_back_state` then reads the other records again.
+    """
+    records = own_recovery_records(db, me)
+    if recovery_progress(db) is None or not any(record.id in void for record in records):
+        return
+    said: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
+    for record in records:
+        # This device's own states repeat what came back.
+        if record.by != keys[0].public and (state := _opened(record, keys)) is not None:
+            said[record.id in void] |= {(one.author, one.trust, one.since) for one in state.people}
+    db.executemany(
+        "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?", said[True] - said[False]
+    )
+    remove_setting(db, _READ)
 
 
 def _opened(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:

@@ -11,7 +11,10 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
 from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.store.floors import Floor, floor_of
+from pknd.store.removed_devices import is_complete, is_listed, removed_at
 from pknd.store.retract import owner_has_come, remark_retraction, retraction_against
+
+DEVICE_REMOVED = "its device was removed"
 
 
 class Status(StrEnum):
@@ -41,6 +44,7 @@ class Facts:
         self._db = db
         self._floors: dict[AuthorId, Floor | None] = {}
         self._authors: dict[bytes, bytes | None] = {}
+        self._removed: dict[tuple[bytes, bytes], bool] = {}
 
     def floor_of(self, author: AuthorId) -> Floor | None:
         if author not in self._floors:
@@ -52,6 +56,18 @@ class Facts:
             row = self._db.execute("SELECT author FROM device WHERE device = ?", (device,)).fetchone()
             self._authors[device] = None if row is None else row[0]
         return self._authors[device]
+
+    def removal_against(self, record: Record, sealed_in: Cid | None) -> Outcome | None:
+        """Why the removal of its device keeps a record out; None: it does not."""
+        signer = (record.author, record.by)
+        if signer not in self._removed:
+            self._removed[signer] = removed_at(self._db, *signer) is not None
+        if not self._removed[signer] or is_listed(self._db, record, sealed_in):
+            return None
+        if is_complete(self._db, *signer):
+            return Outcome(Status.REFUSED, reason=DEVICE_REMOVED)
+        # A missing part may list it. It waits for standing records, like a record of an unknown device.
+        return Outcome(Status.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
 
 
 def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> Outcome | None:
@@ -72,11 +88,11 @@ def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> 
     if refusal is None and inner is not None:
         if inner.audience is None:
             return Outcome(Status.REFUSED, reason="a record without an audience was sealed")
-        refusal = _device_refusal(inner, facts)
+        refusal = _device_refusal(inner, facts, record.id)
     return refusal
 
 
-def _device_refusal(record: Record, facts: Facts) -> Outcome | None:
+def _device_refusal(record: Record, facts: Facts, sealed_in: Cid | None = None) -> Outcome | None:
     if isinstance(record.body, DeviceRetraction):
         return None
     device = record.body.device if isinstance(record.body, Device) else record.by
@@ -85,7 +101,7 @@ def _device_refusal(record: Record, facts: Facts) -> Outcome | None:
         return Outcome(Status.REFUSED, reason="the device belongs to another author")
     if joined is None and not isinstance(record.body, Device):
         return Outcome(Status.UNKNOWN_DEVICE)
-    return None
+    return facts.removal_against(record, sealed_in)
 
 
 def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = None) -> Outcome | None:

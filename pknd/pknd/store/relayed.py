@@ -18,6 +18,7 @@ from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
 from pknd.store.people import device_block
 from pknd.store.records import ITEM_KIND_LIST, current, decoded, get
+from pknd.store.removed_devices import is_void
 from pknd.store.retract import remark_retraction, retraction_against
 
 MOST_PASSED_ON = 100
@@ -97,7 +98,7 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
 
 
 def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Outdated]:
-    """Own `relayed` records whose remark was taken back or replaced, or whose author is blocked now."""
+    """Own `relayed` records whose remark was taken back, replaced or voided, or whose author is blocked."""
     rows = db.execute(
         "SELECT passed.block, remark.rowid IS NOT NULL FROM record AS passed"
         " LEFT JOIN record AS remark ON remark.rowid = passed.inner"
@@ -112,7 +113,7 @@ def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[
         if record.audience is None or record.item is None:
             continue
         retraction = None if is_held else _taken_back(db, me, record)
-        if is_held or retraction is not None:
+        if is_held or retraction is not None or _carries_void(db, record):
             passed = retraction if retraction is not None and _is_for(retraction, me) else None
             due = None if passed is None else Due(passed, record.item, record.audience)
             found.append(Outdated(record.id, record.audience, due))
@@ -174,6 +175,12 @@ def _taken_back(db: sqlite3.Connection, me: AuthorId, record: Record) -> Record 
     by = remark_retraction(db, remark) or retraction_against(db, remark.item_id, remark.author)
     held = None if by is None else get(db, by)
     return None if held is None else held.record
+
+
+def _carries_void(db: sqlite3.Connection, record: Record) -> bool:
+    """Readers who do not know the remark's author never hear that its device was removed."""
+    relayed = open_relayed(record, is_verified=True)
+    return relayed is not None and is_void(db, relayed.remark)
 
 
 def _is_for(retraction: Record, me: AuthorId) -> bool:

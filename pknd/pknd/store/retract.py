@@ -9,9 +9,10 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.store.erasure import erasure_needed
-from pknd.store.records import ITEM_KIND_LIST
+from pknd.store.records import ITEM_KIND_LIST, OWNER
 from pknd.store.remarks import remarks_named
 from pknd.store.removal import Removal, remove_records
+from pknd.store.settings import get_setting
 from pknd.store.sources import forget_sources
 
 
@@ -60,7 +61,37 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
         " ON CONFLICT (item, author) DO UPDATE SET owner = max(owner, excluded.owner)",
         (item, retraction.author, retraction.id, owner),
     )
+    if get_setting(db, OWNER) == retraction.author:
+        _note_erased(db, retraction, item)
     return _delete(db, item, retraction.author, retraction.id, owner=owner)
+
+
+def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
+    """Let in again what a deleted retraction forbade, unless its author has written another one."""
+    other = db.execute(
+        "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
+        (retraction.item, retraction.author),
+    ).fetchone()[0]
+    said = (retraction.item, retraction.id)
+    if other is None:
+        db.execute("DELETE FROM retracted WHERE item = ? AND retraction = ?", said)
+        db.execute("DELETE FROM retracted_record WHERE retraction = ?", (retraction.id,))
+    else:
+        db.execute("UPDATE retracted SET retraction = ? WHERE item = ? AND retraction = ?", (other, *said))
+        db.execute("UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other, retraction.id))
+
+
+def _note_erased(db: sqlite3.Connection, retraction: Record, item: Cid) -> None:
+    """Remember the own records that a device takes back of itself, with the sealed ones around them.
+
+    If a thief did it, the removal of the device has to list them, or nobody could bring them back.
+    """
+    rows = db.execute("SELECT rowid FROM record WHERE item = ? AND kind <> 'retraction'", (item,)).fetchall()
+    db.executemany(
+        "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
+        " FROM record WHERE (rowid = ?2 OR inner = ?2) AND instr(block, ?3)",
+        [(retraction.id, row[0], retraction.by) for row in rows + remarks_named(db, item, retraction.author)],
+    )
 
 
 def owner_has_come(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:

@@ -31,7 +31,7 @@ SET_UP = (
     *("feed", "feed_entry", "enclosure", "served_feed", "web_page"),
 )
 """Tables of what the user has set up and the daemon has learnt: taken over as they are."""
-KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record")
+KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
 """Tables that say what is not to be taken in again: added to what a backup has."""
 _COUNTER = "index-changes"
 """A setting that belongs to the index of its own database."""

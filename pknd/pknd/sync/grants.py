@@ -10,15 +10,16 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, open_grant
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
-from pkn_protocol.records.ids import DeviceId
-from pkn_protocol.records.model import Device, Grant, Record
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle
 from pknd import log
 from pknd.channel.peer_link import PeerLink
 from pknd.environment import Environment
 from pknd.people.service import People
-from pknd.store.circles import add_epoch, circles_of, latest_grants
-from pknd.store.ingest import ingest
+from pknd.store.circles import add_epoch, circles_of, latest_grants, rosters
+from pknd.store.ingest import Status, ingest
+from pknd.store.removed_devices import is_void, removal_notices, removed_at
 from pknd.trust.circles import TRUSTED, granted_devices, known_epoch
 from pknd.trust.named_circles import keys_for, take_rosters
 
@@ -29,6 +30,7 @@ class GrantKeeper:
     def __init__(self, env: Environment, people: People) -> None:
         self._env = env
         self._people = people
+        self._taking = asyncio.Lock()
 
     async def grants_for(
         self, link: PeerLink, has_proven: Callable[[bytes], bool] = lambda tag: False
@@ -37,17 +39,32 @@ class GrantKeeper:
         keys of named circles that the peer has not proven, whoever owns them."""
         view, author = self._people.view, link.peer.author
         found: dict[bytes, None] = {}
+        if (author, link.peer.device) in view.removed:
+            return []
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles):
                 if author in view.readers(circle):
                     grants = await self._grants_of(circle, link.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
+        concerned = {view.me}
         for named in self._people.view.circles.values():
+            if author in named.people:
+                concerned |= named.people
             tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
             if tags:
                 found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
-        return list(found)
+        if not found:
+            return []
+
+        def with_removals(db: sqlite3.Connection) -> list[bytes]:
+            # Asked last: a key that was read above may have arrived together with the removal.
+            if removed_at(db, author, link.peer.device) is not None:
+                return []
+            # A member who had a new key before the removal would give it on to the thief.
+            return [*removal_notices(db, concerned), *found]
+
+        return await self._env.store.read(with_removals)
 
     async def _keys_of(self, circle: NamedCircle, tags: Sequence[bytes], device: DeviceId) -> list[bytes]:
         return await self._env.store.read(lambda db: list(keys_for(db, self._env, circle, tags, device)))
@@ -68,12 +85,16 @@ class GrantKeeper:
         return grants
 
     async def take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
-        """Open what the peer granted to this device; whether a key or a member was new."""
+        """Open what the peer granted to this device; whether a key, a member or a removal was new."""
+        # In the order of the messages: removals stand before the keys.
+        async with self._taking:
+            return await self._take(blocks, link)
 
+    async def _take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
         def opened() -> list[tuple[Record, list[EpochKey]]]:
             found: list[tuple[Record, list[EpochKey]]] = []
             for record in map(decode_record, blocks):
-                if isinstance(record.body, Device):
+                if isinstance(record.body, Device | DeviceRetraction):
                     verify_record(record)
                     found.append((record, []))
                 elif isinstance(record.body, Grant) and (
@@ -88,12 +109,13 @@ class GrantKeeper:
         except (RecordError, BadEncoding, CannotOpen) as error:
             log.event("sync.bad_grant", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error))
             return False
-        now = self._env.now()
+        now, known = self._env.now(), self._people.view.near | {link.peer.author}
 
         def work(db: sqlite3.Connection) -> bool:
             new = take_rosters(db, self._env, [one for one in given if is_named(one[0])])
+            new |= _take_removals(db, [record for record, _ in given], known, now=now)
             for record, keys in given:
-                if not keys or is_named(record):
+                if not keys or is_named(record) or is_void(db, record):
                     continue
                 ingest(db, record, now=now)
                 circle = circle_granted(record) or TRUSTED
@@ -105,6 +127,16 @@ class GrantKeeper:
         if new:
             await self._people.refresh()
         return new
+
+
+def _take_removals(
+    db: sqlite3.Connection, records: Sequence[Record], known: frozenset[AuthorId], *, now: int
+) -> bool:
+    """Store the device retractions of `known` people and of members of circles; whether one was new."""
+    removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
+    if removals:
+        known |= {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
+    return Status.ADDED in [ingest(db, one, now=now).status for one in removals if one.author in known]
 
 
 def is_named(record: Record) -> bool:

@@ -19,7 +19,7 @@ from pkn_protocol.records.codec import (
     signatures_of,
 )
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
-from pkn_protocol.records.model import Record, Sealed
+from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
@@ -112,9 +112,7 @@ class Intake:
                 taken.refused.setdefault("about an invalid key", []).append(record.id)
             except (RecordError, BadEncoding, CannotOpen) as error:
                 taken.fault = _fault(error)
-        checked.sort(
-            key=lambda one: (one.record.kind != "device", not one.record.is_standing, one.record.time)
-        )
+        checked.sort(key=lambda one: _turn(one.record))
         return checked
 
     def _decoded(
@@ -149,6 +147,7 @@ class Intake:
                 if outcome.status is Status.ADDED:
                     taken.added.append(one.record)
                     taken.people_changed |= one.record.kind in _PEOPLE_KINDS
+                    taken.people_changed |= isinstance(one.record.body, DeviceRetraction)
                 elif outcome.status is Status.REFUSED:
                     taken.refused.setdefault(outcome.reason, []).append(one.record.id)
                 elif outcome.status is Status.UNKNOWN_DEVICE:
@@ -187,6 +186,11 @@ class Intake:
         floor = floor_of(entries, quota)
         if floor is not None:
             forget_below(db, author, Floor(*floor))
+
+
+def _turn(record: Record) -> tuple[bool, bool, int]:
+    """Records by the author key come first: they say which devices count. Then the other standing ones."""
+    return bytes(record.by) != bytes(record.author), not record.is_standing, record.time
 
 
 def _fault(error: Exception) -> ChannelError:

@@ -18,7 +18,7 @@ from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import Grant, Record
+from pkn_protocol.records.model import DeviceRetraction, Grant, Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress, Stored
@@ -50,6 +50,7 @@ from pknd.sync.store_reads import (
 from pknd.sync.strangers import StrangersMet
 from pknd.trust.circles import PRIVATE
 
+REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
 _LONGEST_SLEEP_S = 60.0
 """The clock may be set meanwhile, and the time that the machine named has then come earlier."""
@@ -113,6 +114,7 @@ class Sync:
         if any(isinstance(record.body, Grant) for record in records):
             self._grants_due = True
             self._refresh_due.set()
+        self._note_removals(records)
         if not self._served:
             # Whoever connects later compares.
             return
@@ -134,6 +136,11 @@ class Sync:
         await self._note_people(taken)
         self.announce(taken.added)
         return taken
+
+    def reconnect(self) -> None:
+        """End all connections, so that the next ones begin without refused records."""
+        for peer in self._served.values():
+            peer.put(e.Close(peer.conn, CloseCode.GOING_AWAY, "connecting again"))
 
     def peers(self) -> dict[DeviceId, PeerConnection]:
         """The connections that are kept in step now."""
@@ -337,6 +344,7 @@ class Sync:
             return
         await self._note_people(taken)
         self._answer(effect, _outcome(taken))
+        self._note_removals(taken.added)
         if self._arrived is not None and taken.added:
             await self._arrived(taken, peer.link)
 
@@ -344,6 +352,11 @@ class Sync:
         if taken.people_changed:
             await self._people.refresh()
             await self.people_changed()
+
+    def _note_removals(self, records: Sequence[Record]) -> None:
+        robbed = {one.author for one in records if isinstance(one.body, DeviceRetraction)}
+        if robbed and not robbed.isdisjoint(self._people.view.neighbours):
+            self._do(self._node.device_removed(robbed, self._env.now()))
 
     def _dropped(self, peer: PeerConnection) -> None:
         self._do(self._node.dropped(peer.conn, self._env.now()))
@@ -393,6 +406,9 @@ class Sync:
         self._epochs = {epoch.key.tag: epoch for epoch in known}
         view = self._people.view
         now = self._env.now()
+        for peer in self._served.values():
+            if (peer.link.peer.author, peer.link.peer.device) in view.removed:
+                peer.put(e.Close(peer.conn, CloseCode.BLOCKED, REMOVED_BY_OWNER))
         self._do(self._node.circles_changed(self._circles(), now))
         self._do(
             self._node.horizon_changed(Horizon(view.me, view.distances, view.blocked, self._floors), now)

@@ -1,7 +1,6 @@
 """Named circles: the rosters that their owner writes, and the keys that every member gives on.
 
-All changes of members go through `write_roster`. `renew_circle` is for changes that are not the user's wish,
-such as the retraction of a device.
+All changes of members go through `write_roster`.
 """
 
 from __future__ import annotations
@@ -26,6 +25,7 @@ from pknd.environment import Environment
 from pknd.store.circles import Epoch, add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
 from pknd.store.ingest import Status, ingest
 from pknd.store.people import device_block
+from pknd.store.removed_devices import is_void
 from pknd.trust.circles import begin_epoch, sign_grants
 
 MOST_CIRCLES = 256
@@ -62,12 +62,6 @@ def write_roster(
     )
 
 
-def renew_circle(db: sqlite3.Connection, env: Environment, circle: NamedCircle) -> list[Record]:
-    """Begin the next epoch of an own circle with the same people, since a device may have its key that should
-    not."""
-    return write_roster(db, env, circle.name, circle.last.members, begin=True)
-
-
 def next_number(circle: NamedCircle | None) -> int:
     """The number of the epoch that would begin now."""
     return 0 if circle is None else max(circle.epochs.values()) + 1
@@ -91,6 +85,7 @@ def take_rosters(
         for record, _ in given
         if isinstance(record.body, Grant)
         and record.body.tag in keys
+        and not is_void(db, record)
         and (roster := open_roster(record, keys[record.body.tag])) is not None
     ]
     known = named_circles(rosters(db))

@@ -9,13 +9,14 @@ from typing import Protocol
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.rosters import NamedCircle, named_circles
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pknd.store.circles import choices_of_circles, rosters
 from pknd.store.doubted_authors import all_doubted
 from pknd.store.people import Opinion, claimed_names, opinions, vouches
+from pknd.store.removed_devices import removed_devices
 from pknd.trust.circles import TRUSTED
 
 
@@ -38,6 +39,8 @@ class PeopleView:
     """The named circles that the user is in, by `audience`."""
     offered: Mapping[str, NamedCircle] = field(default_factory=dict)
     """Circles that the user has left, or was added to by somebody whom they do not trust."""
+    removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
+    """Devices that their authors have removed."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -120,6 +123,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         introducers=introducers(near, given),
         circles=mine,
         offered=offered,
+        removed=removed_devices(db),
     )
 
 

@@ -18,6 +18,7 @@ class OwnDevice:
     connected: bool
     added: int
     last_seen: int | None = None
+    removed: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

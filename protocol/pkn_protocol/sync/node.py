@@ -6,7 +6,7 @@ input for a connection that is gone does nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
@@ -119,6 +119,11 @@ class SyncNode:
     def grants_due(self, now: int) -> list[Effect]:
         """Give grants to members, since a person is newly trusted or new grants were written."""
         return self._with_all(now, lambda session: session.grants_due())
+
+    def device_removed(self, authors: Collection[AuthorId], now: int) -> list[Effect]:
+        """Compare with everybody: records that a thief retracted, or that were refused, may be valid now."""
+        self._shared.claims.forget(authors)
+        return self._with_all(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def dropped(self, conn: ConnectionId, now: int) -> list[Effect]:
         """Compare soon, since a droppable message was left out."""

@@ -215,6 +215,7 @@ def services(script: Script, home: Home) -> Services:
         people=every,
         circles=every,
         devices=every,
+        device_removal=every,
         invitations=every,
         joins=every,
         peers=every,

@@ -1,0 +1,65 @@
+"""Devices that their authors have removed, and the records of theirs that remain valid."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Record
+
+
+def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceId]]:
+    """Each with its author: anybody can retract any key, and that says nothing about another's device."""
+    return frozenset(db.execute("SELECT DISTINCT author, device FROM device_retraction"))
+
+
+def removed_at(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> int | None:
+    """The time of a device's last removal, in ms since 1970."""
+    found: int | None = db.execute(
+        "SELECT max(time) FROM device_retraction WHERE author = ? AND device = ?", (author, device)
+    ).fetchone()[0]
+    return found
+
+
+def is_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
+    """Whether all parts of a removal are held."""
+    row = db.execute(
+        "SELECT 1 FROM device_retraction WHERE author = ? AND device = ?"
+        " GROUP BY time, parts HAVING count(*) >= parts LIMIT 1",
+        (author, device),
+    ).fetchone()
+    return row is not None
+
+
+def is_listed(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
+    """Whether a retraction of the device that signed a record names it, or the sealed record around it."""
+    row = db.execute(
+        "SELECT 1 FROM remaining_record CROSS JOIN device_retraction ON record = retraction"
+        " WHERE id IN (?, ?) AND author = ? AND device = ?",
+        (record.id, sealed_in, record.author, record.by),
+    ).fetchone()
+    return row is not None
+
+
+def is_void(db: sqlite3.Connection, record: Record) -> bool:
+    """Whether the removal of its device has made a record invalid."""
+    return is_complete(db, record.author, record.by) and not is_listed(db, record)
+
+
+def remaining_ids(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> set[Cid]:
+    rows = db.execute(
+        "SELECT id FROM device_retraction JOIN remaining_record ON retraction = record"
+        " WHERE author = ? AND device = ?",
+        (author, device),
+    )
+    return {cid for (cid,) in rows}
+
+
+def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
+    """The smallest retraction of each device that these people have removed."""
+    rows = db.execute(
+        "SELECT said.author, block, min(length(block)) FROM device_retraction AS said"
+        " JOIN record ON record.rowid = said.record GROUP BY said.author, device"
+    )
+    return [block for author, block, _ in rows if author in authors]

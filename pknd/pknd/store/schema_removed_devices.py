@@ -1,0 +1,30 @@
+"""The schema of removed devices."""
+
+from __future__ import annotations
+
+from sqlite_utils import Database
+
+_STATEMENTS = (
+    # parts: absent where its list is broken. renewed: the own circles have new keys since.
+    """CREATE TABLE device_retraction (
+        record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE, author BLOB NOT NULL,
+        device BLOB NOT NULL, time INTEGER NOT NULL, parts INTEGER, renewed INTEGER NOT NULL DEFAULT 0
+    )""",
+    "CREATE INDEX device_retraction_device ON device_retraction(author, device, time, parts)",
+    """CREATE TABLE remaining_record (
+        id BLOB NOT NULL, retraction INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+        PRIMARY KEY (id, retraction)
+    ) WITHOUT ROWID""",
+    "CREATE INDEX remaining_record_retraction ON remaining_record(retraction)",
+    "CREATE INDEX retracted_record_retraction ON retracted_record(retraction)",
+    # Own records that the device which signed them has retracted: a thief may have done that.
+    """CREATE TABLE erased_record (
+        id BLOB PRIMARY KEY, retraction BLOB NOT NULL, time INTEGER NOT NULL, received INTEGER NOT NULL
+    ) WITHOUT ROWID""",
+)
+
+
+def removed_devices(db: Database) -> None:
+    """Prepare the tables. Retractions that an earlier program kept take effect when the daemon starts."""
+    for statement in _STATEMENTS:
+        db.execute(statement)

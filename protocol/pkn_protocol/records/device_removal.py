@@ -1,0 +1,72 @@
+"""Removal of a device: retractions of its key that list its valid records (SPEC, Removing a device).
+
+Each retraction has the bytes of its payload in it. So the list travels wherever records do: through programs
+that do not know what it means, in bundles and in backups.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest, raw_cid, record_cid
+from pkn_protocol.records.model import DeviceRetraction, Payload, Record
+from pkn_protocol.records.signing import SigningKey
+
+LIST_TYPE = "application/vnd.pkn.ids"
+IDS_PER_PART = 480
+"""Their digests leave 1,024 bytes of a record for its other fields."""
+_DIGEST_BYTES = 32
+
+
+@dataclass(frozen=True, slots=True)
+class RemovalPart:
+    """One of the `parts` retractions of a removal, with the ids that it keeps valid."""
+
+    parts: int
+    remaining: tuple[Cid, ...]
+
+
+def removal_records(
+    author_key: SigningKey,
+    device: DeviceId,
+    remaining: Iterable[Cid],
+    *,
+    time: int,
+    ids_per_part: int = IDS_PER_PART,
+) -> list[Record]:
+    """Sign the retractions that remove a device. The first lists nothing, so that it is small enough to go
+    along with grants."""
+    digests = sorted({cid_digest(cid) for cid in remaining})
+    lists = [b"".join(digests[at : at + ids_per_part]) for at in range(0, len(digests), ids_per_part)]
+
+    def signed(payload: Payload | None, extra: dict[str, Value]) -> Record:
+        return sign_record(
+            author=AuthorId(author_key.public),
+            key=author_key,
+            time=time,
+            kind="retraction",
+            body=DeviceRetraction(device, payload),
+            extra={**extra, "parts": 1 + len(lists)},
+        )
+
+    return [signed(None, {}), *(signed(_payload(data), {"data": data}) for data in lists)]
+
+
+def removal_part(record: Record) -> RemovalPart | None:
+    """Read a device retraction as a part of a removal; None if its list is missing or breaks a rule."""
+    parts, data = record.extra.get("parts", 1), record.extra.get("data")
+    if not isinstance(record.body, DeviceRetraction) or type(parts) is not int or parts < 1:
+        return None
+    if record.body.remaining is None:
+        return RemovalPart(parts, ())
+    if not isinstance(data, bytes) or len(data) % _DIGEST_BYTES or record.body.remaining != _payload(data):
+        return None
+    digests = (data[at : at + _DIGEST_BYTES] for at in range(0, len(data), _DIGEST_BYTES))
+    return RemovalPart(parts, tuple(map(record_cid, digests)))
+
+
+def _payload(data: bytes) -> Payload:
+    return Payload(LIST_TYPE, len(data), raw_cid(data))

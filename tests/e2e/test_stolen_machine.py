@@ -1,0 +1,203 @@
+"""A machine is stolen and used, and its owner removes it from another one."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.records.ids import did_key
+from pknd.errors import DomainError
+from pknd.home import open_home
+from pknd.keys.secrets import recover_keys
+from pknd.people.recovery_writer import is_written
+from pknd.store.circles import epochs
+from pknd.store.recovery import current_recovery_records
+from pknd.store.removed_devices import is_complete
+from tests.e2e.inside import Inside, until, until_so
+from tests.e2e.test_circles import key
+from tests.e2e.test_not_for_others import dial, titles
+from tests.pknd.store.people import Person
+
+MALLORY = Person("Mallory").author
+
+
+async def note(person: Inside, title: str, audience: str = "trusted") -> str:
+    return (
+        await person.daemon.items.publish(PublishRequest(text=f"# {title}\n\ntext", audience=audience))
+    ).id
+
+
+async def until_titles(expected: set[str], *people: Inside) -> None:
+    for person in people:
+
+        async def held(person: Inside = person) -> set[str]:
+            return titles(person)
+
+        await until_so(f"{expected} at {person.name}'s", held, expected)
+
+
+async def befriend(one: Inside, other: Inside) -> None:
+    await one.daemon.people.trust(key(other.daemon), petname=other.name)
+    await other.daemon.people.trust(key(one.daemon), petname=one.name)
+    await dial(one.daemon, other.daemon)
+
+
+async def until_state_is_kept(person: Inside, friend: Inside) -> None:
+    me = person.env.keys.author
+
+    def last(holder: Inside) -> object:
+        return holder.env.store.read_now(lambda db: current_recovery_records(db, me))
+
+    await until("the own state", lambda: person.env.store.read_now(lambda db: is_written(db, me)))
+    await until("the friend to keep it", lambda: last(person) == last(friend))
+
+
+def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
+    assert lost.env.keys.author_key is not None
+    seed = lost.env.keys.author_key.seed
+    recover_keys(open_home(new.folder).keys, seed, random_bytes=os.urandom, in_use=new_key, new_key=new_key)
+
+
+async def remove(
+    at: Inside, lost: Inside, *, since: int | None = None, by_date: bool = False, dry_run: bool = False
+) -> RemovedDevice:
+    request = RemoveDeviceRequest(since, by_date, dry_run, force=True)
+    return await at.daemon.device_removal.remove_device(lost.env.keys.device.hex(), request)
+
+
+async def until_removed(lost: Inside, friend: Inside) -> None:
+    gone = (lost.env.keys.author, lost.env.keys.device)
+    await until("the removal", lambda: friend.env.store.read_now(lambda db: is_complete(db, *gone)))
+    await until("its effect", lambda: gone in friend.daemon.people.view.removed)
+
+
+def keys_at(person: Inside) -> set[bytes]:
+    return {one.key.tag for one in person.env.store.read_now(epochs)}
+
+
+async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(tmp_path: Path) -> None:
+    laptop, desk, bruno, chiara, dario = (
+        Inside(name, tmp_path) for name in ("Anna", "Desk", "Bruno", "Chiara", "Dario")
+    )
+    honest = {"Open", "Sealed", "Erased"}
+    async with laptop.running() as thief, bruno.running() as b:
+        async with chiara.running():
+            await befriend(laptop, bruno)
+            await befriend(laptop, chiara)
+            await b.circles.new("choir", CircleRequest(("Anna",)))
+            await note(laptop, "Open", "public")
+            await note(laptop, "Sealed")
+            erased = await note(laptop, "Erased")
+            await until_titles(honest, bruno, chiara)
+        await until_state_is_kept(laptop, bruno)
+        type_words(desk, laptop)
+        async with desk.running() as a:
+            await dial(a, b)
+            await until_titles(honest, desk)
+            await until("the circle", lambda: bool(a.people.view.circles and thief.people.view.circles))
+            lost = desk.now()
+            await until("the theft", lambda: desk.now() > lost)
+
+            await note(laptop, "Forged", "public")
+            await thief.items.retract(erased)
+            await thief.people.vouch("Chiara", withdraw=False)
+            laptop.offset = -60_000
+            await note(laptop, "Dated back")
+            laptop.offset = 0
+            await until_titles({"Open", "Sealed", "Forged", "Dated back"}, bruno, desk)
+            await until("the vouch", lambda: chiara.env.keys.author in b.people.view.near)
+
+            by_date = await remove(desk, laptop, since=lost, by_date=True, dry_run=True)
+            assert "Dated back" in {one.title for one in by_date.last_kept}
+            done = await remove(desk, laptop, since=lost)
+            assert {"Forged", "Dated back"} <= {one.title for one in done.last_deleted}
+            assert done.trusted == ("Bruno", "Chiara")
+            await until_titles({"Open", "Sealed"}, bruno, desk)
+            await until("the vouch to go", lambda: chiara.env.keys.author not in b.people.view.near)
+            await until("the thief to be cut off", lambda: not thief.sync.peers())
+            with pytest.raises(ChannelError, match="removed by its owner"):
+                await dial(b, thief)
+            [choir] = b.people.view.circles
+            for writer, audience in ((a, "trusted"), (a, "private"), (b, "trusted"), (b, choir)):
+                assert (await writer.publisher.epoch(audience)).tag not in keys_at(laptop)
+
+            # A new friend meets the thief first.
+            async with dario.running() as d:
+                await d.people.trust(key(a), petname="Anna")
+                await dial(d, thief)
+                await until("the forgery", lambda: "Forged" in titles(dario))
+                await dial(d, a)
+                await until_titles({"Open"}, dario)
+
+    # The friend who was offline has the only copy of what the thief retracted.
+    async with desk.running() as a, chiara.running() as c, bruno.running() as b:
+        await dial(c, a)
+        await dial(b, a)
+        await note(desk, "Afterwards")
+        await until_titles(honest | {"Afterwards"}, chiara, desk, bruno)
+        await until_removed(laptop, chiara)
+
+
+async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_friend_had(tmp_path: Path) -> None:
+    laptop, new, restored, bruno = (Inside(name, tmp_path) for name in ("Anna", "New", "Restored", "Bruno"))
+    async with bruno.running() as b:
+        async with laptop.running():
+            await befriend(laptop, bruno)
+            await note(laptop, "Shared")
+            await note(laptop, "Diary", "private")
+            erased = await note(laptop, "Erased", "public")
+            await until_titles({"Shared", "Erased"}, bruno)
+            await until_state_is_kept(laptop, bruno)
+        shutil.copytree(laptop.folder, restored.folder)
+        lost = laptop.now()
+        async with laptop.running() as thief:
+            await thief.people.trust(did_key(MALLORY), petname="Mallory")
+            await thief.items.retract(erased)
+            await until_titles({"Shared"}, bruno)
+            await until_state_is_kept(laptop, bruno)
+
+        type_words(new, laptop)
+        async with new.running() as a:
+            await dial(a, b)
+            await until_titles({"Shared"}, new)
+            await until("the thief's state", lambda: MALLORY in a.people.view.trusted)
+            assert (await remove(new, laptop, since=lost)).trusted == ("Bruno",)
+            await until_removed(laptop, bruno)
+
+        type_words(restored, laptop, new_key=True)
+        async with restored.running():
+            await until_removed(laptop, restored)
+            assert titles(restored) == {"Shared", "Diary", "Erased"}
+            await remove(restored, laptop)
+            await until_titles({"Shared", "Erased"}, bruno)
+
+
+async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
+    laptop, desk = Inside("Anna", tmp_path), Inside("Desk", tmp_path)
+    async with laptop.running() as a:
+        type_words(desk, laptop)
+        async with desk.running() as other:
+            await dial(other, a)
+            await until("the other device", lambda: a.people.view.names[a.people.view.me] == "Desk")
+        await until("its end", lambda: not a.sync.peers())
+        words, device = await a.identity.recovery_words(), desk.env.keys.device.hex()
+        await a.identity.remove_author_secret()
+        for ref, request, said in (
+            ("this", RemoveDeviceRequest(words=words), "cannot remove itself"),
+            ("attic", RemoveDeviceRequest(words=words), "no device of yours"),
+            (device, RemoveDeviceRequest(), "not on this machine"),
+            (device, RemoveDeviceRequest(words="abandon " * 23 + "art"), "another person"),
+            (device, RemoveDeviceRequest(since=2 * laptop.now(), words=words), "in the future"),
+        ):
+            with pytest.raises(DomainError, match=said):
+                await a.device_removal.remove_device(ref, request)
+            assert not a.people.view.removed
+        await a.device_removal.remove_device(device, RemoveDeviceRequest(words=words))
+        assert [one.removed is not None for one in (await a.devices.devices()).devices] == [False, True]
