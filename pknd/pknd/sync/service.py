@@ -78,6 +78,7 @@ class Sync:
         self._wake_at: int | None = None
         self._woken = asyncio.Event()
         self._grants_due = False
+        self._interrupted = False
         self._refresh_due = asyncio.Event()
         self._refreshing = asyncio.Lock()
         self._intake = Intake(
@@ -278,13 +279,19 @@ class Sync:
 
     async def _work(self, effect: e.WorkEffect, peer: PeerConnection) -> None:
         """Do what takes time, and give the answer to the machine."""
-        match effect:
-            case e.Request():
-                await self._fetch(effect, peer)
-            case e.StoreBatch():
-                await self._store(effect, peer)
-            case _:
-                self._answer(effect, await self._result(effect, peer))
+        try:
+            match effect:
+                case e.Request():
+                    await self._fetch(effect, peer)
+                case e.StoreBatch():
+                    await self._store(effect, peer)
+                case _:
+                    self._answer(effect, await self._result(effect, peer))
+        except asyncio.CancelledError:
+            if isinstance(effect, e.StoreBatch | e.OpenGrants):
+                self._interrupted = True
+                self._refresh_due.set()
+            raise
         if not self._node.is_full(peer.conn):
             peer.room.set()
 
@@ -385,12 +392,24 @@ class Sync:
             self._refresh_due.clear()
             grants, self._grants_due = self._grants_due, False
             try:
+                if self._interrupted:
+                    await self._after_interruption()
                 await self._refresh()
             except Exception as error:
                 log.failure("sync.refresh_failed", error)
                 continue
             if grants:
                 self._do(self._node.grants_due(self._env.now()))
+
+    async def _after_interruption(self) -> None:
+        """A connection ended while its records were stored. A removal or a roster may be among them."""
+        self._interrupted = False
+        # Writes are done in order: after this one, theirs is on disk.
+        await self._env.store.write(lambda db: None)
+        await self._people.refresh()
+        await self.people_changed()
+        if robbed := {author for author, _ in self._people.view.removed}:
+            self._do(self._node.device_removed(robbed, self._env.now()))
 
     async def _refresh(self) -> None:
         """Tell the machine of people, circles and floors as they are now."""
