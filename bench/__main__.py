@@ -18,6 +18,7 @@ from bench.machine import facts
 from bench.report import Figure, write
 
 BENCHMARKS = (
+    "answers",
     "importing",
     "query_process",
     "freshness",

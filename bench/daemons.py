@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import tempfile
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import psutil
+
 from bench.documents import texts, write_folder
 from pkn_cli.client import ControlClient, JsonObject
+from pkn_protocol.control.query import DEFAULT_HITS
 from tests.e2e.harness import Node, running
+
+_QUIET_SECONDS = 1.0
+_MOST_WAITS = 120
 
 
 @contextmanager
@@ -31,13 +38,52 @@ def filled(folder: Path, documents: Path) -> Iterator[Node]:
         yield node
 
 
+def import_folder(node: Node, documents: Path, audience: str = "trusted") -> float:
+    """Import a folder without the command, and return the seconds that it took."""
+    began = time.perf_counter()
+    body = {"paths": [str(documents)], "audience": audience}
+    for _ in client_of(node).stream("POST", "/v1/import", body=body):
+        pass
+    return time.perf_counter() - began
+
+
+def cpu_seconds(node: Node) -> float:
+    times = _process(node).cpu_times()
+    return float(times.user + times.system)
+
+
+def resident_mib(node: Node) -> float:
+    return float(_process(node).memory_info().rss) / 2**20
+
+
+def wait_until_idle(node: Node) -> float:
+    """Wait until a daemon has nothing left to do, and return its CPU time then."""
+    used = cpu_seconds(node)
+    for _ in range(_MOST_WAITS):
+        time.sleep(_QUIET_SECONDS)
+        now = cpu_seconds(node)
+        if now - used < _QUIET_SECONDS / 50:
+            return now
+        used = now
+    raise RuntimeError("the daemon does not become idle")
+
+
+def _process(node: Node) -> psutil.Process:
+    if node.process is None:
+        raise RuntimeError("the daemon does not run")
+    return psutil.Process(node.process.pid)
+
+
 def client_of(node: Node) -> ControlClient:
     return ControlClient(node.home, start_hint="")
 
 
-def ask(client: ControlClient, words: str, *, scope: str = "local", each: bool = False) -> JsonObject:
+def ask(
+    client: ControlClient, words: str, *, scope: str = "local", each: bool = False, limit: int = DEFAULT_HITS
+) -> JsonObject:
     """The final answer to a query; `each`: copies of one text by themselves."""
-    for event in client.stream("POST", "/v1/query", body={"query": words, "scope": scope, "each": each}):
+    body = {"query": words, "scope": scope, "each": each, "limit": limit}
+    for event in client.stream("POST", "/v1/query", body=body):
         if event.get("event") == "final":
             result: JsonObject = event["result"]
             return result

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import random
 from collections import defaultdict
@@ -15,6 +16,7 @@ FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().pare
 COLLECTIONS = ("cran", "cacm")
 ABSENT = "not measured: no collection (docs/collections.md)"
 _MADE, _WORDS_A_TEXT, _VOCABULARY = 1400, 95, 9000
+_PIECE_WORDS = 40
 
 
 @dataclass(frozen=True)
@@ -65,6 +67,37 @@ def texts() -> tuple[str, dict[str, str]]:
         text = chance.choices(words, weights, k=_WORDS_A_TEXT)
         made[str(number)] = " ".join(text[:8]) + "\n" + " ".join(text[8:])
     return "made", made
+
+
+def notes(count: int) -> dict[str, str]:
+    """Make different notes from pieces of `texts`. Their lengths are log-normal, as in a folder of notes: half
+    have under 1 kB, one in twenty has over 5 kB."""
+    chance = random.Random(2)
+    sources = [words for text in texts()[1].values() if len(words := text.split()) > _PIECE_WORDS]
+
+    def piece(length: int) -> str:
+        words = chance.choice(sources)
+        start = chance.randrange(len(words) - length)
+        return " ".join(words[start : start + length])
+
+    made = {}
+    for number in range(count):
+        paragraphs = max(1, round(chance.lognormvariate(math.log(4), 1.0)))
+        body = "\n\n".join(piece(_PIECE_WORDS) for _ in range(paragraphs))
+        made[str(number)] = f"{piece(5)} {number}\n{body}"
+    return made
+
+
+def questions(documents: Mapping[str, str], count: int) -> list[str]:
+    """Make different questions, each of three words from one document."""
+    chance = random.Random(4)
+    held = list(documents.values())
+    found: dict[str, None] = {}
+    while len(found) < count:
+        words = sorted({word for word in chance.choice(held).split() if word.isalpha() and len(word) > 5})
+        if len(words) >= 3:
+            found[" ".join(chance.sample(words, 3))] = None
+    return list(found)
 
 
 def write_folder(folder: Path, documents: Mapping[str, str]) -> int:
