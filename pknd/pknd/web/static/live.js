@@ -2,7 +2,6 @@
 // Without this file every page reads, searches, writes and publishes all the same.
 "use strict";
 
-const TYPING_MS = 120;
 const PENDING = "/pending/"; // what a preview names and is no item yet
 const field = document.querySelector("[data-live]");
 const main = document.querySelector("main");
@@ -22,31 +21,30 @@ if (field) {
   const others = form ? [...main.querySelectorAll(".text > section, .beside")] : [main];
   if (form) results.classList.remove("text");
   const began = field.value;
-  let waiting = 0;
-  let asked = 0;
+  let asking = false;
 
+  const showFor = async (words) => {
+    const show = words.length > 1 && words !== began.trim();
+    let rows = "";
+    if (show) {
+      // This machine answers alone: words half typed never leave it.
+      const answer = await fetch(`/search?part=list&q=${encodeURIComponent(words)}`);
+      rows = answer.ok ? await answer.text() : "";
+    }
+    if (words !== field.value.trim()) return showFor(field.value.trim());
+    results.hidden = !show;
+    others.forEach((part) => (part.hidden = show));
+    if (!show) return;
+    list.innerHTML = rows;
+    status.textContent = list.children.length
+      ? `${list.children.length} on this machine. Press Enter to ask the others too.`
+      : "Nothing on this machine. Press Enter to ask the others.";
+  };
+  // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
   const look = (event) => {
-    clearTimeout(waiting);
-    if (event.isComposing) return; // half a Japanese word is no word yet
-    waiting = setTimeout(async () => {
-      const words = field.value.trim();
-      const mine = ++asked;
-      const show = words.length > 1 && words !== began.trim();
-      let rows = "";
-      if (show) {
-        // This machine answers alone: words half typed never leave it.
-        const answer = await fetch(`/search?part=list&q=${encodeURIComponent(words)}`);
-        rows = answer.ok ? await answer.text() : "";
-      }
-      if (mine !== asked) return; // a later letter has been answered already
-      results.hidden = !show;
-      others.forEach((part) => (part.hidden = show));
-      if (!show) return;
-      list.innerHTML = rows;
-      status.textContent = list.children.length
-        ? `${list.children.length} on this machine. Press Enter to ask the others too.`
-        : "Nothing on this machine. Press Enter to ask the others.";
-    }, TYPING_MS);
+    if (asking || event.isComposing) return; // half a Japanese word is no word yet
+    asking = true;
+    showFor(field.value.trim()).finally(() => (asking = false));
   };
   field.addEventListener("input", look);
   field.addEventListener("compositionend", look);
