@@ -61,6 +61,9 @@ WORDS: Mapping[Step, str] = {
     Step.REPAIR: "run `{pkn} --home {home} repair --yes`; it keeps the damaged files, too",
 }
 
+_PLAIN = frozenset((str, int, float, bool, type(None)))
+"""Exact types that hold no next step, as most values of a reply."""
+
 
 def in_words(text: str) -> str:
     """Put the next step of a sentence into words; a sentence without one stays as it is."""
@@ -74,7 +77,7 @@ def all_in_words(value: Json) -> Json:
     if isinstance(value, str):
         return in_words(value)
     if isinstance(value, dict):
-        return {key: all_in_words(entry) for key, entry in value.items()}
+        return {key: entry if type(entry) in _PLAIN else all_in_words(entry) for key, entry in value.items()}
     return [all_in_words(entry) for entry in value] if isinstance(value, list) else value
 
 

@@ -160,7 +160,7 @@ def local_query(
     for hit in _matches(db, query, Matches(db, query, statistics, index), wanted, text_of, best=best):
         vain = is_withheld(db, hit.held, withheld)
         rank = rank_of(db, hit, wanted.now, distances, weights, ratings, rank_weights, asked_in_vain=vain)
-        best.enter(replace(hit, rank=rank))
+        best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, rank))
     ordered = best.ordered()
     # Who is shown of equals is decided elsewhere.
     last = ordered[: limit if shown is None else shown][-1:]
@@ -324,7 +324,9 @@ def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> s
     return {
         doc
         for (doc,) in db.execute(
-            f"SELECT rowid FROM record WHERE rowid IN ({marks}) AND kind IN ({ITEM_KIND_LIST}) AND {clause}",  # noqa: S608
+            # With an index SQLite would go through all records of a kind or author instead of the few rows.
+            f"SELECT rowid FROM record NOT INDEXED WHERE rowid IN ({marks})"  # noqa: S608
+            f" AND kind IN ({ITEM_KIND_LIST}) AND {clause}",
             (*docs, *values),
         )
     }

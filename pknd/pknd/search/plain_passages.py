@@ -43,6 +43,8 @@ _MARKDOWN: Sequence[_Rule] = (
     (re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
     (re.compile(r"\\([!-/:-@\[-`{-~])"), r"\1"),
 )
+_ANY_MARK = re.compile(r"[\]`~<*_\\]|^[ \t]*[-=|:+>#]", re.MULTILINE)
+"""Each rule above needs one of these. Most passages have none."""
 _CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
 _TAG = re.compile(r"<[^<>]*>")
 
@@ -65,6 +67,8 @@ def plain_passage(text: str, item: Item, query: Query, weights: Sequence[float])
 
 
 def _of_markdown(text: str) -> str:
+    if _ANY_MARK.search(text) is None:
+        return text
     for pattern, kept in _MARKDOWN:
         text = pattern.sub(kept, text)
     return text

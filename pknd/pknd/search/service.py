@@ -45,6 +45,8 @@ from pknd.trust.view import CurrentView, PeopleView
 
 _MORE_THAN_SHOWN = 4
 """Matches are looked at for each that is shown: several may be one text."""
+_MOST_SPARE = 60
+"""… but at first only so many more than are shown …"""
 _MOST_MATCHES = 4000
 """… and where most of them are, so many at most."""
 _ANSWERS_WAITING = 64
@@ -131,7 +133,7 @@ class Queries:
         view, withheld = self._people.view, self._withheld.records
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
-        limit = request.limit * _MORE_THAN_SHOWN
+        limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
 
         def work(db: sqlite3.Connection) -> Findings:
             index = IndexReader(db)

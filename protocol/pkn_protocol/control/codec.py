@@ -57,12 +57,17 @@ def _plain(value: object) -> Json:
     # Most values are of exactly these types, and the test of the type is the quickest one.
     if type(value) in _SCALARS:
         return cast(Json, value)
+    if type(value) is tuple:
+        return [_plain(entry) for entry in value]
     if isinstance(value, Enum):
         return _plain(value.value)
     if isinstance(value, str | int | float):
         return value
     if is_dataclass(value) and not isinstance(value, type):
-        return {name: _plain(getattr(value, name)) for name in _names(type(value))}
+        return {
+            name: entry if type(entry := getattr(value, name)) in _SCALARS else _plain(entry)
+            for name in _names(type(value))
+        }
     if isinstance(value, Mapping):
         return {str(key): _plain(entry) for key, entry in value.items()}
     if isinstance(value, Sequence) and not isinstance(value, bytes | bytearray):

@@ -159,6 +159,8 @@ def text_score(
 
 def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """What an item's name adds to its text score."""
+    if all(term.stems.isdisjoint(names) for term in query.terms):
+        return 0.0
     weights, places = statistics.weights(), naming_terms(query.terms)
     terms = [query.terms[place] for place in places]
     found = [best_name(term.stems, names) for term in terms]
@@ -176,7 +178,7 @@ def full_text_score(item: Item, content: str, query: Query, statistics: Statisti
     """
     analysed, whole = both_stems(item_text(item.title, content, item.url), analysed_as(item))
     wanted = {stem for term in query.terms for stem in term.stems}
-    counts = Counter(stem for stem in whole if stem in wanted)
+    counts = Counter(filter(wanted.__contains__, whole))
     names = names_of(item)
     for stem in wanted & names.keys():
         counts[stem] = max(1, counts[stem])

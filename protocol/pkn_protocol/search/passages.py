@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query, Term
-from pkn_protocol.text.whole import whole_stems, whole_words
+from pkn_protocol.text.whole import tokens_with, whole_words
 
 PASSAGE_CHARS = 240
 _READ_CHARS = 200_000
@@ -19,6 +20,9 @@ _LEAD_CHARS = 60
 _SIDE_BY_SIDE = 2
 """Marked words with at most so many characters between them count as a phrase."""
 _TOKEN = re.compile(r"\S+")
+_MOST_SOUGHT = 64
+"""Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
+_OTHER_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 
@@ -31,8 +35,7 @@ class Passage:
     marks: tuple[tuple[int, int], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class _Hit:
+class _Hit(NamedTuple):
     """A word of the text that is term `number` of the query."""
 
     start: int
@@ -62,18 +65,32 @@ def _hits(text: str, lang: str, terms: Sequence[Term]) -> Iterator[_Hit]:
     for number, term in enumerate(terms):
         for stem in term.stems:
             numbers.setdefault(stem, number)
-    # Texts repeat themselves: what a token is, is found out once.
-    known: dict[str, bool] = {}
-    for match in _TOKEN.finditer(text):
-        token = match.group()
-        matches = known.get(token)
-        if matches is None:
-            matches = known[token] = any(stem in numbers for stem in whole_stems(token, lang))
-        if matches:
-            for word in whole_words(token, lang):
-                found = [numbers[stem] for stem in word.stems if stem in numbers]
-                if found:
-                    yield _Hit(match.start() + word.start, match.start() + word.end, found[0])
+    # Texts repeat themselves: each distinct token is read once.
+    within = {
+        token: [
+            (word.start, word.end, found[0])
+            for word in whole_words(token, lang)
+            if (found := [numbers[stem] for stem in word.stems if stem in numbers])
+        ]
+        for token in tokens_with(text, lang, set(numbers))
+    }
+    for place, token in sorted(_occurrences(text, within)):
+        for start, end, number in within[token]:
+            yield _Hit(place + start, place + end, number)
+
+
+def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
+    """Find the places where some tokens stand between white space, in any order."""
+    if len(tokens) > _MOST_SOUGHT:
+        yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
+        return
+    spaced = f" {text} "
+    for token in tokens:
+        end = 0
+        while (start := spaced.find(token, end)) >= 0:
+            end = start + len(token)
+            if spaced[start - 1].isspace() and spaced[end].isspace():
+                yield start - 1, token
 
 
 def _best_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
@@ -146,4 +163,4 @@ def _merged(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
 
 def _one_line(text: str) -> str:
     # One character for one, so that the marks keep their places.
-    return "".join(" " if char.isspace() else char for char in text)
+    return _OTHER_SPACE.sub(" ", text)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from pkn_protocol.text.analysis import normal_words, query_stems, words
-from pkn_protocol.text.normal import without_accents
+from pkn_protocol.text.analysis import Analyser, normal_words, words
+from pkn_protocol.text.languages import UNSTEMMED, analysed_as
+from pkn_protocol.text.normal import normal_form, without_accents
 
 LEAST_CHARS = 3
 """Everything is one slip away from a shorter word."""
@@ -37,9 +38,13 @@ def slips(word: str) -> Iterator[str]:
 def stems_of_slips(word: str, langs: Collection[str]) -> dict[int, list[str]]:
     """The stems of those words in the languages at hand, each with the words that have it."""
     found: dict[int, list[str]] = {}
+    # Not through the analyser's memory of tokens: a thousand non-words would push the real ones out.
+    analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
     for other in slips(word):
-        for stem in query_stems(other, langs):
-            found.setdefault(stem, []).append(other)
+        normal = normal_form(other)
+        for stem in {analyser.stem_of(normal) for analyser in analysers}:
+            if stem is not None:
+                found.setdefault(stem, []).append(other)
     return found
 
 
@@ -47,11 +52,14 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
     """The word of the texts that has a stem, as it was written: one that is among those that may have been
     meant, else one with another ending. None where there is none, as when a hash is another word's too."""
     other: str | None = None
-    for text in texts:
-        for word in words(text, lang):
+    analyser = Analyser(analysed_as(lang))
+    for token in (token for text in texts for token in dict.fromkeys(text.split())):
+        if stem not in (analyser.known.get(token) or analyser.stems_of(token)):
+            continue
+        for word in words(token, lang):
             if stem not in word.stems:
                 continue
-            written = text[word.start : word.end]
+            written = token[word.start : word.end]
             normal = "".join(normal_words(written))
             if normal in meant:
                 return written

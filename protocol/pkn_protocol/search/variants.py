@@ -7,17 +7,16 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from itertools import chain
 
 import numpy as np
 
-from pkn_protocol.number_sets import distinct
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.search.bookmarks import address_of
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, BadSketch, decode_sketch
+from pkn_protocol.text.sketches import decode_sketches
 
 NEAR = 0.8
 """The least similarity of near-duplicates."""
@@ -26,6 +25,8 @@ STILL_A_CUTTING = 0.25
 LEAST_STEMS = 8
 """Shorter texts are alike by chance."""
 _ROUNDING = 1e-6
+_SLOTS = 1 << 15
+"""Size of the table in which stems are compared. Stems in one slot only make texts look more alike."""
 _FREQUENCIES = np.array(CLASS_FREQUENCY)
 
 
@@ -52,7 +53,7 @@ class VariantGroup:
 
 
 class Variants:
-    """Joins the matches of one query; sketches are read once."""
+    """Joins the matches of one query."""
 
     def __init__(self) -> None:
         self._read: dict[Cid, Mapping[int, int]] = {}
@@ -62,7 +63,7 @@ class Variants:
         and stands below the first of them that is the same text; but never below one whose author counts
         less, or a stranger could hide what a friend wrote behind a copy of it."""
         groups: list[VariantGroup] = []
-        sketches = _Sketches([self._classes(one.record) for one in ranked])
+        sketches = _Sketches([_sketch(one.record) for one in ranked])
         by_id: dict[Cid | str, list[int]] = defaultdict(list)
         alike: dict[int, list[int]] = defaultdict(list)
         for place, one in enumerate(ranked):
@@ -119,13 +120,17 @@ class Variants:
     def _classes(self, record: Record) -> Mapping[int, int]:
         known = self._read.get(record.id)
         if known is None:
-            sketch = counted_sketch(record.body) if isinstance(record.body, Item) else None
             try:
-                known = {} if sketch is None else decode_sketch(sketch).classes
+                known = decode_sketch(_sketch(record)).classes
             except BadSketch:
                 known = {}
             self._read[record.id] = known
         return known
+
+
+def _sketch(record: Record) -> bytes:
+    """Return the sketch that counts; no bytes if none does."""
+    return (counted_sketch(record.body) if isinstance(record.body, Item) else None) or b""
 
 
 def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
@@ -200,34 +205,32 @@ class _Sketches:
     the same weight can be near-duplicates.
     """
 
-    def __init__(self, sketches: Sequence[Mapping[int, int]]) -> None:
-        sizes = np.array([len(one) for one in sketches], np.intp)
-        owners = np.repeat(np.arange(len(sketches)), sizes)
-        stems = np.fromiter(chain.from_iterable(sketches), np.int64, len(owners))
-        kinds = np.fromiter(chain.from_iterable(one.values() for one in sketches), np.intp, len(owners))
+    def __init__(self, sketches: Sequence[bytes]) -> None:
+        entries = decode_sketches(sketches).entries
+        owners, stems, kinds = entries.owners, entries.stems, entries.classes
+        sizes = np.bincount(owners, minlength=len(sketches))
         weights = np.bincount(owners, _FREQUENCIES[kinds], len(sketches))
         self._places = np.argsort(weights, kind="stable")
         self._weights = weights[self._places]
         self._rank = np.argsort(self._places)
         order = np.argsort(self._rank[owners], kind="stable")
-        known = distinct(stems)
-        self._stems = np.searchsorted(known, stems[order])
+        self._stems = (stems[order] % _SLOTS).astype(np.intp)
         self._frequencies = _FREQUENCIES[kinds[order]]
         self._owners = self._rank[owners][order]
         self._begins = np.concatenate(([0], np.cumsum(sizes[self._places])))
-        self._wanted = np.zeros(len(known))
+        self._wanted = np.zeros(_SLOTS)
 
     def near(self, place: int) -> list[int]:
-        """The later matches whose sketch has a similarity of `NEAR` to that of one, or hardly less."""
+        """The later matches whose sketch has a similarity of `NEAR` to that of one, and a few with less."""
         own = self._rank[place]
         weight = self._weights[own]
         if not weight:
             return []
         least = NEAR - _ROUNDING
-        first, last = np.searchsorted(self._weights, (least * weight, weight / least))
+        first, last = self._weights.searchsorted((least * weight, weight / least))
         mine = slice(self._begins[own], self._begins[own + 1])
         theirs = slice(self._begins[first], self._begins[last])
-        self._wanted[self._stems[mine]] = self._frequencies[mine]
+        np.maximum.at(self._wanted, self._stems[mine], self._frequencies[mine])
         shared = np.minimum(self._wanted[self._stems[theirs]], self._frequencies[theirs])
         self._wanted[self._stems[mine]] = 0.0
         common = np.bincount(self._owners[theirs] - first, shared, last - first)

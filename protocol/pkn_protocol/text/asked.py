@@ -47,7 +47,13 @@ def asked_words(text: str) -> list[AskedWord]:
 
 def plain_words(text: str) -> list[str]:
     """The words of a text in order, as phrases are looked for in it: with whole names such as C#."""
-    return [_cut(piece) for token in text.split() for piece in read_pieces(normal_form(token))]
+    words = []
+    for token in text.split():
+        if token.isascii() and token.isalpha():
+            words.append(token[:WORD_CHARS].lower())
+        else:
+            words += map(_cut, read_pieces(normal_form(token)))
+    return words
 
 
 def _asked(token: str) -> Iterator[AskedWord]:

@@ -1,13 +1,16 @@
-"""Many sketches decoded together: the same stems as `decode_sketch` gives, in a tenth of the time.
+"""Many sketches decoded together: the same stems as `decode_sketch` gives, in a fraction of the time.
 
-The entries of one sketch can only be read one after the other, but the n-th entries of a thousand sketches at
-once, as rows of arrays. They stay arrays, as an index wants them.
+Only the unary part of each entry has to be read in order, and a regular expression does that. It tells where
+the other parts lie, which are then read all at once. They stay arrays, as an index wants them.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cache
+from itertools import accumulate, chain
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,17 +29,10 @@ from pkn_protocol.text.sketch import (
     stem_count,
 )
 
-FEWEST_TOGETHER = 24
-"""With fewer sketches an operation on arrays costs more than reading them one by one."""
-MOST_TOGETHER = 1024
-"""What bounds the arrays: some 20 MB, if all are as long as a sketch can be."""
+MOST_TOGETHER = 256
+"""Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
-_MOST_ONES = 30
-"""An entry with more, which no honest sketch is likely to have, may not lie within one window: 7 bits before
-it, the ones, a zero, 26 bits at most."""
-_EXACT = np.uint64(2**64 - 2**11)
-"""The 53 bits of a window that a float keeps."""
 _LEAST_COUNT = np.array(LEAST_COUNT, np.int64)
 
 
@@ -63,45 +59,17 @@ class Sketches:
 def decode_sketches(blobs: Sequence[bytes]) -> Sketches:
     """What `decode_sketch` returns or raises for each of them."""
     lengths: list[int | BadSketch] = [0] * len(blobs)
-    counts: dict[int, int] = {}
-    for at, blob in enumerate(blobs):
-        try:
-            counts[at] = stem_count(blob)
-        except BadSketch as error:
-            lengths[at] = error
-    # The longest first: those that still have entries are then always the first rows.
-    order = sorted(counts, key=lambda at: -counts[at])
-    parts: list[Entries] = []
-    alone: list[int] = []
-    for begin in range(0, len(order), MOST_TOGETHER):
-        part = order[begin : begin + MOST_TOGETHER]
-        if len(part) < FEWEST_TOGETHER:
-            alone += part
-            continue
-        # The few that are far longer than the others are left to be read alone.
-        most = counts[part[FEWEST_TOGETHER - 1]]
-        rows = [at for at in part if counts[at] <= most]
-        alone += part[: len(part) - len(rows)]
-        entries, doubtful = _decode_rows(rows, blobs, [counts[at] for at in rows])
-        parts.append(entries)
-        alone += doubtful
-        for at in rows:
-            lengths[at] = length_of_code(blobs[at][1])
-    for at in alone:
-        try:
-            sketch = decode_sketch(blobs[at])
-        except BadSketch as error:
-            lengths[at] = error
-            continue
-        lengths[at] = sketch.length
-        size = len(sketch.classes)
-        parts.append(
-            Entries(
-                np.full(size, at, np.intp),
-                np.fromiter(sketch.classes, np.uint32, size),
-                np.fromiter(sketch.classes.values(), np.uint8, size),
-            )
-        )
+    parts = []
+    for begin in range(0, len(blobs), MOST_TOGETHER):
+        part = blobs[begin : begin + MOST_TOGETHER]
+        entries, valid = _decode_together(part)
+        parts.append(Entries(entries.owners + begin, entries.stems, entries.classes))
+        for at, (blob, is_valid) in enumerate(zip(part, valid, strict=True), begin):
+            try:
+                # The plain decoder says what is wrong.
+                lengths[at] = length_of_code(blob[1]) if is_valid else decode_sketch(blob).length
+            except BadSketch as error:
+                lengths[at] = error
     return Sketches(_joined(parts), lengths)
 
 
@@ -115,69 +83,59 @@ def _joined(parts: Sequence[Entries]) -> Entries:
     )
 
 
-def _decode_rows(
-    places: Sequence[int], blobs: Sequence[bytes], counts: Sequence[int]
-) -> tuple[Entries, list[int]]:
-    """The entries of the sketches at these places, which have so many stems, those with the most first.
+@cache
+def _entry(width: int) -> re.Pattern[bytes]:
+    """Make the pattern of an entry, at one byte a bit: ones, a zero, `width` bits.
 
-    And the places where something is wrong or unlikely, without entries here: who reads one alone finds out.
+    It matches an entry that is cut off too. So no search fails, and none takes quadratic time.
     """
-    packed = [blobs[at][HEADER_BYTES:] for at in places]
-    sizes = np.array([len(one) for one in packed], dtype=np.int64)
-    starts = np.concatenate(([0], np.cumsum(sizes)[:-1])) * 8
-    ends = starts + sizes * 8
-    data = np.frombuffer(b"".join(packed), dtype=np.uint8)
-    windows = _windows(data)
-    rice = np.array([rice_bits(count) for count in counts], dtype=np.int64)
+    return re.compile(rb"(\x01*+).{0,%d}+" % (1 + width), re.DOTALL)
+
+
+def _unary_parts(blob: bytes, bits: bytes, start: int) -> list[bytes]:
+    """Find the ones of each entry of a sketch at bit `start`; none unless the entries fill it exactly."""
+    try:
+        count = stem_count(blob)
+    except BadSketch:
+        return []
+    width = rice_bits(count) + CLASS_BITS
+    begin, end = start + 8 * HEADER_BYTES, start + 8 * len(blob)
+    found: list[bytes] = _entry(width).findall(bits, begin, end)[:count]
+    used = begin + len(b"".join(found)) + count * (1 + width)
+    return found if 0 <= end - used < 8 and 1 not in bits[used:end] else []
+
+
+def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
+    """Decode the sketches that are valid and not empty, and tell which these are."""
+    data = b"".join((*blobs, bytes(_WINDOW_BYTES)))
+    bits = np.unpackbits(np.frombuffer(data, np.uint8)).tobytes()
+    starts = list(accumulate((8 * len(blob) for blob in blobs[:-1]), initial=0))
+    unary = [_unary_parts(blob, bits, start) for blob, start in zip(blobs, starts, strict=True)]
+    counts = np.array([len(one) for one in unary], np.intp)
+    owners = np.repeat(np.arange(len(blobs)), counts)
+    firsts = (counts.cumsum() - counts)[owners]
+
+    def running_sums(values: NDArray[np.int64]) -> NDArray[np.int64]:
+        """Add up within each sketch."""
+        sums = values.cumsum()
+        found: NDArray[np.int64] = sums - (sums - values)[firsts]
+        return found
+
+    ones = np.fromiter(map(len, chain.from_iterable(unary)), np.int64, len(owners))
+    rice = np.array([rice_bits(len(one)) for one in unary], np.int64)[owners]
     width = rice + CLASS_BITS
-    to_value = (_WINDOW_BITS - width).astype(np.uint64)
-    place = starts.copy()
-    stem = np.full(len(packed), -1, dtype=np.int64)
-    stems = np.empty((counts[0], len(packed)), dtype=np.int64)
-    kinds = np.empty((counts[0], len(packed)), dtype=np.uint8)
-    least = np.zeros(len(packed), dtype=np.int64)
-    doubtful = np.zeros(len(packed), dtype=np.bool_)
-    live = len(packed)
-    for number in range(counts[0]):
-        while counts[live - 1] <= number:
-            live -= 1
-        here = place[:live]
-        window = windows[here >> 3] << (here & 7).astype(np.uint64)
-        # The exponent of what is left of the inverted window says where its first one is.
-        ones = _WINDOW_BITS - np.frexp((~window & _EXACT).astype(np.float64))[1].astype(np.int64)
-        doubtful[:live] |= ones > _MOST_ONES
-        np.minimum(ones, _MOST_ONES, out=ones)
-        value = ((window << (ones + 1).astype(np.uint64)) >> to_value[:live]).astype(np.int64)
-        stem[:live] += 1 + (ones << rice[:live] | value >> CLASS_BITS)
-        stems[number, :live] = stem[:live]
-        kind = value & CLASS_MASK
-        kinds[number, :live] = kind
-        least[:live] += _LEAST_COUNT[kind]
-        here += ones + 1 + width[:live]
-        doubtful[:live] |= here > ends[:live]
-        np.minimum(here, ends[:live], out=here)
+    places = np.array(starts)[owners] + 8 * HEADER_BYTES + running_sums(ones + 1 + width) - width
+    # For each byte the number that it makes with the seven bytes after it.
+    windows = np.ndarray(len(data) - _WINDOW_BYTES + 1, ">i8", data, strides=1)
+    values = windows[places >> 3] >> (_WINDOW_BITS - width - (places & 7)) & ((1 << width) - 1)
+    stems = running_sums(1 + (ones << rice | values >> CLASS_BITS)) - 1
+    classes = values & CLASS_MASK
 
-    left = ends - place
-    last = (windows[np.maximum((ends >> 3) - 1, 0)] >> np.uint64(56)).astype(np.int64)
-    doubtful |= (left >= 8) | (last & ((1 << np.minimum(left, 8)) - 1) != 0) | (stem >= 1 << STEM_BITS)
-    # What `sketch_with` asks of a length.
-    codes = [blobs[at][1] for at in places]
-    doubtful |= least > np.array([longest_of_code(code) for code in codes], np.int64)
-    doubtful |= (np.array(counts) == 0) & (np.array(codes) != 0)
-    taken = np.where(doubtful, 0, np.array(counts, np.int64))
-    there = np.arange(counts[0]) < taken[:, np.newaxis]
-    entries = Entries(
-        np.repeat(np.array(places, np.intp), taken),
-        stems.T[there].astype(np.uint32),
-        kinds.T[there],
-    )
-    return entries, [places[row] for row in np.flatnonzero(doubtful).tolist()]
-
-
-def _windows(data: NDArray[np.uint8]) -> NDArray[np.uint64]:
-    """For each byte, and for the end, the number that it and the seven bytes after it make, big-endian."""
-    padded = np.concatenate((data, np.zeros(2 * _WINDOW_BYTES, dtype=np.uint8)))
-    found = np.zeros(len(data) + _WINDOW_BYTES, dtype=np.uint64)
-    for number in range(_WINDOW_BYTES):
-        found = found << np.uint64(8) | padded[number : number + len(found)]
-    return found
+    # The rule of `sketch_with` for the length.
+    longest = [longest_of_code(blob[1]) if one else -1 for blob, one in zip(blobs, unary, strict=True)]
+    valid = np.bincount(owners, _LEAST_COUNT[classes], len(blobs)) <= longest
+    valid[owners[stems >= 1 << STEM_BITS]] = False
+    kept = valid[owners]
+    return Entries(
+        owners[kept], stems[kept].astype(np.uint32), classes[kept].astype(np.uint8)
+    ), valid.tolist()

@@ -7,7 +7,7 @@ so each program may read in its own way.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import TypeAlias
 
 from pkn_protocol.text.analysis import Analyser, Word, stem_hash
@@ -63,6 +63,13 @@ def both_stems(text: str, lang: str) -> tuple[list[int], list[int]]:
         analysed += stems
         whole += further
     return analysed, whole
+
+
+def tokens_with(text: str, lang: str, wanted: Set[int]) -> list[str]:
+    """List the distinct tokens of a text, between white space, that have a wanted one of `whole_stems`."""
+    reader = _Reader(analysed_as(lang))
+    known, lacks = reader.known.get, wanted.isdisjoint
+    return [token for token in set(text.split()) if not lacks((known(token) or reader.stems_of(token))[1])]
 
 
 def whole_words(text: str, lang: str) -> Iterator[Word]:

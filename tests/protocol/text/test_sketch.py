@@ -25,7 +25,7 @@ from pkn_protocol.text.sketch import (
     longest_of_code,
     make_sketch,
 )
-from pkn_protocol.text.sketches import FEWEST_TOGETHER, decode_sketches
+from pkn_protocol.text.sketches import decode_sketches
 from tests.protocol.text.reference import reference_sketch
 
 STEMS = st.lists(
@@ -155,7 +155,7 @@ def together(blobs: list[bytes]) -> list[Sketch | str]:
     ]
 
 
-@given(st.lists(STEMS, min_size=FEWEST_TOGETHER, max_size=2 * FEWEST_TOGETHER), st.data())
+@given(st.lists(STEMS, min_size=1, max_size=24), st.data())
 def test_many_sketches_decoded_together_are_as_one_by_one(many: list[list[int]], data: st.DataObject) -> None:
     blobs = [bytearray(make_sketch(stems)) for stems in many]
     for blob in blobs[::3]:

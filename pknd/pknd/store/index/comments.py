@@ -45,6 +45,8 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     word than an item does.
     """
     found = [_having(index, term.stems) for term in query.terms]
+    if not any(len(docs) for docs, _ in found):
+        return {}
     docs, first, places = np.unique(
         np.concatenate([docs for docs, _ in found]), return_index=True, return_inverse=True
     )
@@ -87,7 +89,9 @@ def have_comments(index: IndexReader, stems: frozenset[int]) -> bool:
 def _having(index: IndexReader, stems: frozenset[int]) -> tuple[Words, Codes]:
     """The comments that have one of some stems, and their length codes."""
     parts = [part for stem in stems for part in index.list_of(said_of(stem)).comments()]
-    entries = np.concatenate([np.zeros(0, np.uint32), *(entries for entries, _ in parts)])
-    codes = np.concatenate([np.zeros(0, np.uint8), *(codes for _, codes in parts)])
+    if not parts:
+        return np.zeros(0, np.uint32), np.zeros(0, np.uint8)
+    entries = np.concatenate([entries for entries, _ in parts])
+    codes = np.concatenate([codes for _, codes in parts])
     docs, first = np.unique(documents_of(entries), return_index=True)
     return docs, codes[first]

@@ -264,7 +264,7 @@ class IndexReader:
 
     def frequency(self, stems: Iterable[int], *, public_only: bool) -> int:
         """How many documents have at least one of the stems."""
-        lists = sorted(map(self.list_of, stems), key=len)
+        lists = sorted(filter(len, map(self.list_of, stems)), key=len)
         if not lists:
             return 0
         # The longest is counted, not read: only whether it has what the others have is looked up.

@@ -38,16 +38,19 @@ class PostingList:
     recent: Sequence[tuple[Words, Codes]]
     places: Sequence[PostingSpan]
     read: int = field(default=0)
+    _length: int = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._length = sum(len(entries) for entries, _ in self.recent)
+        self._length += sum(place.end - place.start for place in self.places)
 
     def __len__(self) -> int:
-        return sum(len(entries) for entries, _ in self.recent) + sum(
-            place.end - place.start for place in self.places
-        )
+        return self._length
 
     @property
     def public(self) -> int:
         """How many are of public documents; nothing is read for that."""
-        return sum(int(are_public(entries).sum()) for entries, _ in self.recent) + sum(
+        return sum(int(np.count_nonzero(are_public(entries))) for entries, _ in self.recent) + sum(
             place.public for place in self.places
         )
 

@@ -69,7 +69,8 @@ class Postings:
 
     def of(self, stem: int) -> tuple[Words, Codes]:
         """The entries and length codes of one stem."""
-        first, last = np.searchsorted(self.stems, (stem, stem + 1))
+        # With numbers of another type numpy would convert all stems first.
+        first, last = self.stems.searchsorted(np.array((stem, stem + 1), np.uint32)).tolist()
         return self.entries[first:last], self.codes[first:last]
 
     def where(self, kept: NDArray[np.bool_]) -> Postings:

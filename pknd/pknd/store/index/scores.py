@@ -308,16 +308,13 @@ def _ordered(found: _Candidates, wanted: int) -> list[tuple[int, float]]:
     kept = scores >= _kth(scores, wanted)
     docs, scores = docs[kept], scores[kept]
     order = np.lexsort((docs, -scores))
-    return [(int(doc), float(score)) for doc, score in zip(docs[order], scores[order], strict=True)]
+    return list(zip(docs[order].tolist(), scores[order].tolist(), strict=True))
 
 
 @lru_cache(maxsize=16)
 def _gains(mean_length: float) -> Scores:
     """What a posting adds at weight 1, by class and length code: BM25's saturated frequency."""
-    gains = np.empty(len(CLASS_FREQUENCY) << _CODE_BITS)
-    for kind, frequency in enumerate(CLASS_FREQUENCY):
-        for code in range(LENGTH_CODES):
-            norm = norm_of(length_of_code(code), mean_length)
-            gains[kind << _CODE_BITS | code] = frequency * (K1 + 1) / (frequency + norm)
+    norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
+    gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])
     gains.flags.writeable = False
     return gains
