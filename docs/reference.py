@@ -19,6 +19,7 @@ from typing import Any
 from pkn_protocol.control import (
     bookmarks,
     circles,
+    comments,
     devices,
     discovering,
     errors,
@@ -46,6 +47,7 @@ _MODULES = (
         kinds,
         summaries,
         items,
+        comments,
         bookmarks,
         pages,
         remarks,

@@ -8,8 +8,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
+from pkn_cli.home import home_folder
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.query import QueryResult
+from pknd.home import home_folder as daemons_home
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import HIT
 
@@ -18,8 +22,22 @@ FORBIDDEN = {
     *("nacl", "cbor2", "base58", "mnemonic", "Stemmer", "puremagic", "tomlkit", "tomllib"),
     *("rich", "tabulate", "wcwidth", "platformdirs", "importlib.metadata"),
     *("subprocess", "tempfile", "unittest", "logging", "multiprocessing", "concurrent.futures", "difflib"),
+    *("pkn_protocol.control.items", "pkn_protocol.control.people", "pkn_protocol.control.status"),
     *("pknd", "pkn_protocol.records", "pkn_protocol.text", "pkn_protocol.sync", "pkn_protocol.channel"),
 }
+
+
+@pytest.mark.parametrize("moved", [False, True])
+def test_the_default_home_is_the_daemons(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moved: bool
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("PKN_HOME", "XDG_DATA_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    home_folder(None).mkdir(parents=True)
+    if moved:
+        monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    assert home_folder(None) == daemons_home(None)
 
 
 def test_query_loads_only_what_it_needs(home: Path, daemon: FakeDaemon) -> None:

@@ -13,7 +13,7 @@ from pkn_cli.output.items import author_of, ref_of, title_of
 from pkn_cli.output.references import author_name, distance_name
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Variant
 
 _INDENT = "    "

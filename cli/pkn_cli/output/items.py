@@ -8,8 +8,7 @@ from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import author_name, item_ref
 from pkn_cli.output.tables import print_table
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
 
 

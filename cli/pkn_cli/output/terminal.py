@@ -13,6 +13,7 @@ _PROSE_COLUMNS = 100
 _LEAST_COLUMNS = 40
 _MOST_PROSE_COLUMNS = 120
 _FIRST_COMBINING = "\u0300"
+_NARROW_SIGNS = frozenset("‐–—‘’‚“”„•…‹›€→└")
 _JOINER = "\u200d"  # makes one emoji of several
 
 
@@ -59,7 +60,7 @@ def accent(text: str) -> str:
 
 def all_narrow(text: str) -> bool:
     """Tell whether each character takes one column, as in Latin scripts: then no table is loaded."""
-    return text.isascii() or max(text) < _FIRST_COMBINING
+    return text.isascii() or max(set(text) - _NARROW_SIGNS, default="") < _FIRST_COMBINING
 
 
 def display_width(text: str) -> int:

@@ -113,6 +113,8 @@ def _at(where: str, name: str) -> str:
 
 
 def _field(hint: Any, value: object, where: str, strict: bool) -> Any:
+    if type(value) is hint and hint in _SCALARS:
+        return value
     origin, arguments = get_origin(hint), get_args(hint)
     if origin in (Union, types.UnionType):
         if value is None and types.NoneType in arguments:

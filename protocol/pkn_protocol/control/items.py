@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.comments import Comment as Comment
+from pkn_protocol.control.kinds import Kind, Trust
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
@@ -104,28 +104,6 @@ class Contributor:
     author_name: str
     author_claimed: bool
     own: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Comment:
-    """A comment as its author last wrote it.
-
-    `id` is that of its first version, `time` when that was written, `edited` the time of the last change.
-    `reply_to` is the `id` of the comment that it answers; that one may be missing. `distance` is the
-    author's, null for a stranger; `voucher` the trusted person through whom the author is near.
-    """
-
-    id: str
-    author: str
-    author_name: str
-    author_claimed: bool
-    time: int
-    text: str
-    own: bool = False
-    reply_to: str | None = None
-    distance: int | None = None
-    voucher: str | None = None
-    edited: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

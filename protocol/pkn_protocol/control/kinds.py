@@ -1,10 +1,17 @@
-"""The kinds of items, by name."""
+"""The kinds of items and of trust, by name."""
 
 # On its own, since commands that only filter by them start quicker without the shapes of replies.
 
 from __future__ import annotations
 
 from enum import StrEnum
+
+
+class Trust(StrEnum):
+    SELF = "self"
+    TRUSTED = "trusted"
+    NONE = "none"
+    BLOCKED = "blocked"
 
 
 class Kind(StrEnum):

@@ -6,14 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pkn_protocol.control.kinds import Trust as Trust
 from pkn_protocol.control.status import Fetching
-
-
-class Trust(StrEnum):
-    SELF = "self"
-    TRUSTED = "trusted"
-    NONE = "none"
-    BLOCKED = "blocked"
 
 
 class PeerState(StrEnum):

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-from pkn_protocol.control.items import Comment
+from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ItemSummary
 

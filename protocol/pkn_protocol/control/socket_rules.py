@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
-from hashlib import blake2b
 
 SOCKET_NAME = "control.sock"
 FOLDER_MODE = 0o700
@@ -40,6 +39,8 @@ def socket_path(home: str, user_id: int) -> str:
     encoded = path.encode("utf-8", "surrogateescape")
     if len(encoded) <= SOCKET_PATH_BYTES:
         return path
+    from hashlib import blake2b
+
     name = blake2b(home.encode("utf-8", "surrogateescape"), digest_size=_NAME_BYTES).hexdigest()
     return f"{_RUNTIME_BASE}/pkn-{user_id}-{name}/{SOCKET_NAME}"
 

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Kind, Trust
 
 
 @dataclass(frozen=True, slots=True)

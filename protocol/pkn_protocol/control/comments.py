@@ -1,0 +1,29 @@
+"""The shape of a comment."""
+
+# On its own, so that `pkn query` starts without the shapes of items.
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Comment:
+    """A comment as its author last wrote it.
+
+    `id` is that of its first version, `time` when that was written, `edited` the time of the last change.
+    `reply_to` is the `id` of the comment that it answers; that one may be missing. `distance` is the
+    author's, null for a stranger; `voucher` the trusted person through whom the author is near.
+    """
+
+    id: str
+    author: str
+    author_name: str
+    author_claimed: bool
+    time: int
+    text: str
+    own: bool = False
+    reply_to: str | None = None
+    distance: int | None = None
+    voucher: str | None = None
+    edited: int | None = None
