@@ -70,8 +70,10 @@ def texts() -> tuple[str, dict[str, str]]:
 
 
 def notes(count: int) -> dict[str, str]:
-    """Make different notes from pieces of `texts`. Their lengths are log-normal, as in a folder of notes: half
-    have under 1 kB, one in twenty has over 5 kB."""
+    """Make different notes from pieces of `texts`.
+
+    Lengths are log-normal: half of the notes have under 1 kB, one in twenty has over 5 kB.
+    """
     chance = random.Random(2)
     sources = [words for text in texts()[1].values() if len(words := text.split()) > _PIECE_WORDS]
 

@@ -22,6 +22,7 @@ from pknd.config.file import ConfigFile
 from pknd.config.settings import SETTINGS
 from pknd.errors import DomainError
 from pknd.home import Home, home_folder, open_home
+from pknd.http_client.authorities import authorities_unread
 from pknd.log import LogFormat
 from pknd.store.errors import HomeInUse
 from pknd.store.lock import HomeLock
@@ -103,8 +104,11 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
 
 
 def _daemon() -> Run:
+    # Modules are no garbage.
+    gc.disable()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
-    from pknd.daemon import run
+    with authorities_unread():
+        from pknd.daemon import run
 
     # What was loaded stays. When much has come, the collector would go through all of it, and for 40 ms
     # nothing else could run.
@@ -112,6 +116,7 @@ def _daemon() -> Run:
     # Records that come in thousands are no cycles: looking for those after every 700 objects took a tenth of
     # an import's processor time.
     gc.set_threshold(10_000, 20, 20)
+    gc.enable()
     return run
 
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
-from pathspec import GitIgnoreSpec
+if TYPE_CHECKING:
+    from pathspec import GitIgnoreSpec
 
 # Nobody writes as much by hand; a larger file is read in part.
 _MOST_BYTES = 256 * 1024
@@ -73,6 +75,8 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
             text = os.fsdecode(file.read(_MOST_BYTES).removeprefix(b"\xef\xbb\xbf"))
     except OSError:
         return ()
+    from pathspec import GitIgnoreSpec
+
     lines: list[str] = []
     for line in text.split("\n"):
         try:

@@ -20,9 +20,7 @@ from pknd.services import ItemsService, QueryService
 from pknd.store.watches import find_watch
 from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.trust.view import CurrentView
-from pknd.web.reading import Links
 from pknd.web.renderer import Renderer, as_written
-from pknd.web.texts import cleaned
 
 _FETCH_SECONDS = 10.0
 _SHOWN_IN_TEXTS = ("image/", "audio/", "video/")
@@ -165,6 +163,10 @@ class FeedWriter:
                 medium = await self.items.show(linked.id, fetch=False, timeout_s=_FETCH_SECONDS)
                 if may_have(choice, medium.audience):
                     shown[f"/items/{linked.id}"] = address(medium)
+        # Templates and their libraries take memory, and most daemons write no feed.
+        from pknd.web.reading import Links
+        from pknd.web.texts import cleaned
+
         links = Links(item.linked)
 
         def find(href: str) -> str | None:

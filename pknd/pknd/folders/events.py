@@ -6,8 +6,6 @@ import sys
 import threading
 from collections.abc import Callable, Iterable
 
-from watchfiles._rust_notify import RustNotify
-
 from pknd.threads import stand_back
 
 _GROUP_MS = 400
@@ -32,6 +30,8 @@ class FolderEvents:
             OSError: a folder is missing, or the system watches no more folders.
             WatchfilesRustInternalError: the system refuses for another reason.
         """
+        from watchfiles._rust_notify import RustNotify
+
         # One watch a folder leaves out what imports leave out. macOS watches whole trees at no cost.
         whole = sys.platform == "darwin"
         paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]

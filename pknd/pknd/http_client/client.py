@@ -18,6 +18,7 @@ from aiohttp.abc import AbstractResolver
 from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
+from pknd.http_client.authorities import verifying_context
 from pknd.http_client.body import PACKED, BadBody, TooLong, read_body
 from pknd.http_client.failures import TOO_NEAR, FetchError, broken, refused
 from pknd.places import Place, place_of_host, place_of_ip
@@ -99,9 +100,14 @@ class HttpClient:
         """
         url = web_address(address)
         guard = _Guard(self._place_of, found_in)
+        tls = await asyncio.to_thread(verifying_context)
         # A connection that is used again would not be checked again.
         connector = aiohttp.TCPConnector(
-            resolver=self._resolver(), use_dns_cache=False, force_close=True, socket_factory=guard.open
+            resolver=self._resolver(),
+            use_dns_cache=False,
+            force_close=True,
+            socket_factory=guard.open,
+            ssl=tls,
         )
         headers = {
             "User-Agent": self._agent,
