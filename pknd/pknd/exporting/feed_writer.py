@@ -164,7 +164,7 @@ class FeedWriter:
                 if may_have(choice, medium.audience):
                     shown[f"/items/{linked.id}"] = address(medium)
         # Templates and their libraries take memory, and most daemons write no feed.
-        from pknd.web.reading import Links
+        from pknd.web.links import Links
         from pknd.web.texts import cleaned
 
         links = Links(item.linked)
