@@ -13,7 +13,7 @@ from pkn_protocol.control.people import Trust
 from pknd.control.contents import byte_range, send_content
 from pknd.errors import DomainError
 from pknd.web.face import FACE, Face
-from pknd.web.links import PICTURES, Links
+from pknd.web.links import PICTURES, Links, player_of
 from pknd.web.renderer import as_written
 from pknd.web.texts import cleaned
 from pknd.web.threads import threads
@@ -59,6 +59,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         versions=history.versions,
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
+        player=player_of(detail.media_type),
         measures=measures(detail),
     )
 
@@ -71,7 +72,8 @@ async def _rendered(face: Face, item: ItemDetail) -> Markup | None:
         page = await face.renderer.markdown(item.text, item.title)
     else:
         page = item.text if item.media_type == "text/html" else as_written(item.text)
-    return await asyncio.to_thread(cleaned, page, Links(item.linked).find)
+    links = Links(item.linked)
+    return await asyncio.to_thread(lambda: cleaned(links.in_place(page), links.find))
 
 
 async def _content(request: web.Request) -> web.StreamResponse:

@@ -23,23 +23,35 @@ _MATH = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",
     "mstyle", "msub", "msubsup", "msup", "mtable", "mtd", "mtext", "mtr", "munder", "munderover",
 }  # fmt: skip
-_TAGS = (nh3.ALLOWED_TAGS - {"map", "area"}) | {"input", "section"} | _MATH
+_TAGS = (nh3.ALLOWED_TAGS - {"map", "area"}) | {"input", "section", "audio", "video"} | _MATH
 _ATTRIBUTES: dict[str, set[str]] = {
     "*": {"lang", "dir", "title"},
     "a": {"href", "id"},
     "li": {"id"},
+    **{f"h{level}": {"id"} for level in range(1, 7)},
+    "audio": {"src"},
+    "video": {"src"},
     "img": {"src", "alt", "width", "height"},
     "td": {"colspan", "rowspan", "align"},
     "th": {"colspan", "rowspan", "align", "scope"},
     "ol": {"start"},
     "input": {"type", "checked", "disabled"},
     "details": {"open"},
-    "div": {"class"},
+    "div": {"class", "tabindex"},
     "code": {"class"},
     "span": {"class"},
     "math": {"display"},
     "mo": {"stretchy", "fence", "separator"},
     "mtable": {"columnalign"},
+}
+_PLAYER = {"controls": "", "preload": "none"}
+"""Reading a note fetches no film."""
+_FORCED = {
+    "input": {"disabled": "", "aria-label": "Done"},
+    "img": {"loading": "lazy"},
+    "pre": {"tabindex": "0"},
+    "audio": _PLAYER,
+    "video": _PLAYER,
 }
 WEB = re.compile(r"(?:https?://|mailto:)", re.IGNORECASE)
 
@@ -58,9 +70,7 @@ def cleaned(rendered: str, find: Find, *, content: str = "/content") -> Markup:
             return None if address is None else f"{address}{content}"
         if name == "class":
             return " ".join(part for part in value.split() if part == WIDE or part.startswith(CODE)) or None
-        if name == "type":
-            return "checkbox"
-        return value
+        return {"type": "checkbox", "tabindex": "0"}.get(name, value)
 
     clean = nh3.clean(
         rendered,
@@ -68,7 +78,7 @@ def cleaned(rendered: str, find: Find, *, content: str = "/content") -> Markup:
         attributes=_ATTRIBUTES,
         attribute_filter=attribute,
         url_schemes={"http", "https", "mailto", "pkn"},
-        set_tag_attribute_values={"input": {"disabled": ""}, "img": {"loading": "lazy"}},
+        set_tag_attribute_values=_FORCED,
         id_prefix=_PREFIX,
     )
     return Markup(clean)  # noqa: S704 - cleaned just now

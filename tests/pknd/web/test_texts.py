@@ -6,6 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.control.items import Linked
+from pknd.web.links import Links
 from pknd.web.renderer import Renderer
 from pknd.web.rendering import markdown_html
 from pknd.web.texts import cleaned
@@ -42,13 +44,44 @@ def test_tables_tasks_code_and_formulas_are_rendered() -> None:
     assert "<mfrac>" in page
 
 
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (
+            "![Smoke at *eight* degrees](smoke.png)",
+            "<figcaption>Smoke at <em>eight</em> degrees</figcaption>",
+        ),
+        ('![Smoke](smoke.png "a < b")', "<figcaption>a &lt; b</figcaption>"),
+        ("![[smoke.png|200]]", 'alt="smoke.png" width="200"'),
+        ("| a |\n|--:|\n| 1 |", '<td align="right">'),
+        ("## The sums", 'id="text-the-sums"'),
+        ("[[#The sums]]", 'href="#text-the-sums"'),
+        ("It is ==*very* late==.", "<mark><em>very</em> late</mark>."),
+        ("if a==b or c==d, x == y == z", "if a==b or c==d, x == y == z"),
+        ("> [!warning]- The tide\n> It is fast.", "<strong>The tide</strong><br>\nIt is fast."),
+    ],
+)
+def test_the_habits_of_programs_for_notes_are_rendered(text: str, expected: str) -> None:
+    assert expected in shown(text)
+
+
+def test_embedded_items_are_players_or_links() -> None:
+    kinds = {"call.mp3": "audio/mpeg", "clip.mp4": "video/mp4", "map.pdf": "application/pdf"}
+    links = Links([Linked(name[:-4], name, name, kind) for name, kind in kinds.items()])
+    text = '![[call.mp3]] ![](pkn:clip) ![](map.pdf) <video autoplay src="https://example.org/a.mp4"></video>'
+    page = cleaned(links.in_place(markdown_html(text)), links.find)
+    assert '<audio src="/items/call/content"' in page and '<video src="/items/clip/content"' in page
+    assert '<a href="/items/map"' in page and ">map.pdf</a>" in page
+    assert not re.search("<img|autoplay|example", page)
+
+
 def test_prices_are_no_formulas() -> None:
     assert "costs $5 and $6" in shown("It costs $5 and $6, or $ 7 $.")
 
 
 def test_a_heading_that_repeats_the_title_is_shown_once() -> None:
-    assert "<h1>" not in shown("---\ntags: [a]\n---\n# Nest  boxes\n\nOpening 28 mm.", "Nest boxes")
-    assert "<h1>" in shown("# Another heading", "Nest boxes")
+    assert "<h1" not in shown("---\ntags: [a]\n---\n# Nest  boxes\n\nOpening 28 mm.", "Nest boxes")
+    assert "<h1" in shown("# Another heading", "Nest boxes")
 
 
 @pytest.mark.parametrize(
