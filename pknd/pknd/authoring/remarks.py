@@ -259,6 +259,12 @@ def _checked_text(text: str, kind: str) -> str:
     text = text.replace("\r\n", "\n").strip()
     if all(category(char)[0] in "CZ" for char in text):
         raise DomainError(ErrorCode.BAD_REQUEST, f"the {kind} is empty", "write something")
+    if control := next((char for char in text if category(char) == "Cc" and char not in "\n\t"), None):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"the {kind} has the control character U+{ord(control):04X}",
+            "leave it out",
+        )
     try:
         size = len(text.encode("utf-8"))
     except UnicodeEncodeError:
