@@ -64,7 +64,8 @@ def cutting_draft(
     audience, notes = _readers(held, captured, request.audience, me=me, default=default)
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
-    links = kept_links((origin, *linked_items(db, captured, path)), None)
+    before = held.record.body.links if isinstance(held.record.body, Item) else ()
+    links = kept_links((origin, *linked_items(db, captured, path, before=before)), None)
     return Draft(captured, audience, links=links, derived_from=held.record.id), notes
 
 
