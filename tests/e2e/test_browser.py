@@ -6,6 +6,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -95,7 +96,7 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         expect(page.get_by_text("You and others whom Anna trusts can read this.")).to_be_visible()
         page.get_by_label("Your comment").fill("They were late today.")
         page.get_by_role("button", name="Comment", exact=True).click()
-        expect(page.get_by_text("They were late today.")).to_be_visible()
+        expect(page.locator(".said")).to_have_text("They were late today.")
         page.get_by_role("button", name="Very").click()
         expect(page.get_by_role("button", name="Very")).to_have_attribute("aria-pressed", "true")
 
@@ -119,6 +120,71 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
         expect(page.get_by_role("img", name="flock")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
         # Nobody touches his page meanwhile.
         expect(his.page.locator("#news")).to_contain_text("A flock over the reeds", timeout=NEWS_MS)
+
+
+def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tuple[Node, Node]) -> None:
+    anna, bruno = friends
+    with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
+        home = his.page.url
+        hers.page.get_by_role("link", name="Write").click()
+        hers.page.get_by_label("Title").fill("Where do swifts sleep?")
+        hers.page.get_by_label("What it is").select_option("question")
+        hers.page.get_by_role("button", name="Publish for Bruno").click()
+        hers.page.get_by_label("Your answer").fill("Half a thought")
+
+        page = his.page
+        page.locator("#asked").get_by_role("link", name="Answer").click()
+        assert [one["title"] for one in bruno.pkn("list", "--unanswered")["items"]] == [
+            "Where do swifts sleep?"
+        ]
+        page.get_by_label("Your answer").fill("In trees.")
+        page.get_by_role("button", name="Answer").click()
+        expect(hers.page.locator("#threads")).to_contain_text("In trees.", timeout=NEWS_MS)
+        page.locator("#threads").get_by_text("Edit").click()
+        page.get_by_label("The new wording").fill("Aloft, in circles.")
+        page.get_by_role("button", name="Change it").click()
+        expect(hers.page.locator("#threads")).to_contain_text("Aloft, in circles.", timeout=NEWS_MS)
+        expect(hers.page.get_by_label("Your answer")).to_have_value("Half a thought")
+
+        for tag in ("birds", "night"):
+            page.get_by_label("Add a tag").fill(tag)
+            page.keyboard.press("Enter")
+            page.get_by_label(f"Remove the tag {tag}").wait_for()
+        expect(page.get_by_label("Remove the tag birds")).to_be_visible()
+        page.goto(home)
+        expect(page.locator("#asked")).not_to_contain_text("swifts")
+        wait_for("the answer to be found", lambda: bool(bruno.query("aloft")))
+        page.goto(f"{home}search?q=aloft")
+        expect(page.get_by_text("You answered: Aloft, in circles.")).to_be_visible()
+
+
+def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: tuple[Node, Node]) -> None:
+    anna, _ = friends
+    item = anna.publish("My own pond.", "--to", "private")
+    with closing(Visit(chromium, anna)) as visit:
+        page = visit.page
+        page.goto(f"{page.url}items/{item}/edit")
+        page.get_by_label("Text, in Markdown").evaluate(PASTE, list(photo("PNG")))
+        page.get_by_role("button", name="Publish the new version").click()
+        expect(page.locator("#note img")).to_have_js_property("naturalWidth", PHOTO_WIDTH, timeout=NEWS_MS)
+    [picture] = anna.pkn("show", item)["links"]
+    assert anna.pkn("show", picture)["audience"] == "private"
+
+
+def test_markup_by_others_stays_text(chromium: Browser, friends: tuple[Node, Node], tmp_path: Path) -> None:
+    anna, bruno = friends
+    markup = '"><img id=planted src=x onerror=alert(1)>'
+    file = tmp_path / f"{markup}.md"
+    file.write_text(f"Nettles {markup}")
+    item = bruno.pkn("publish", str(file), "--title", f"Nettles {markup}")["id"]
+    bruno.pkn("comment", item, f"Nettles https://example.org/{markup}")
+    wait_for("the comment to come", lambda: any(hit["remarks"] for hit in anna.query("nettles")))
+    with closing(Visit(chromium, anna)) as visit:
+        home = visit.page.url
+        for address in (f"items/{item}", "search?q=nettles", "who?q=nettles", f"people/{bruno.id}"):
+            visit.page.goto(home + address)
+            expect(visit.page.locator("main")).to_contain_text(markup)
+            assert visit.page.locator("#planted, [onerror]").count() == 0
 
 
 def test_everything_that_matters_works_without_scripts(chromium: Browser, friends: tuple[Node, Node]) -> None:
@@ -150,7 +216,11 @@ def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> N
 
 def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tuple[Node, Node]) -> None:
     anna, bruno = friends
-    item = anna.publish("# Hedges\n\n| bird | nest |\n|---|---|\n| wren | low |\n\n`code`", "--to", "public")
+    table = f"{'| blackbird ' * 9}|\n{'|---' * 9}|\n{'| low ' * 9}|"
+    long = "a + " * 40
+    item = anna.publish(
+        f"# Hedges\n\n{table}\n\n- [x] cut\n\n```\n{long}\n```\n\n$${long}b$$", "--to", "public"
+    )
     anna.pkn("comment", item, "Cut them in winter.")
     addresses = [
         "/",
@@ -166,7 +236,7 @@ def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tupl
         f"/people/{bruno.id}",
         f"/people/{bruno.id}/meet",
     ]
-    addresses += ["/machine", "/tags"]
+    addresses += ["/machine", "/tags", "/who?q=hedges"]
     # The checker is a script that the page's own policy would refuse.
     looks: list[dict[str, Any]] = [
         {"viewport": {"width": 360, "height": 800}, "color_scheme": "dark"},

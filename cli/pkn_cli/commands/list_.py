@@ -27,6 +27,7 @@ _PAGE = 1_000
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
 @options.audience("Only items for this audience.")
 @click.option("--mine", is_flag=True, help="Only your own items.")
+@click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
 def list_items(
     app: App,
     tags: tuple[str, ...],
@@ -36,6 +37,7 @@ def list_items(
     limit: int,
     audience: str | None,
     mine: bool,
+    unanswered: bool,
 ) -> None:
     """List items, newest first."""
     parameters = [("tag", tag) for tag in tags]
@@ -44,6 +46,8 @@ def list_items(
             parameters.append((name, str(value)))
     if mine:
         parameters.append(("mine", "1"))
+    if unanswered:
+        parameters.append(("unanswered", "1"))
     reply = _pages(app, parameters, limit)
     if app.json:
         app.print_json(reply)

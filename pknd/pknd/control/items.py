@@ -145,6 +145,7 @@ def _filter(parameters: Parameters) -> ListFilter:
         mine=parameters.flag("mine", default=False),
         limit=parameters.number("limit", least=1, most=MOST_LISTED) or ListFilter().limit,
         cursor=parameters.text("cursor"),
+        unanswered=parameters.flag("unanswered", default=False),
     )
     parameters.done()
     return wanted

@@ -13,7 +13,7 @@ from pkn_protocol.control.items import (
     TextState,
 )
 from pkn_protocol.records import model
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pknd.contents.content import SHOWN_TEXT_BYTES, read_text
@@ -91,6 +91,7 @@ def detail_of(
                 cid_text(other.record.item_id),
                 other.record.body.title,
                 stranger=other.record.author not in view.distances,
+                author=did_key(other.record.author),
             )
             for other in backlinks(db, record.item_id, most=_MOST_BACKLINKS)
             if isinstance(other.record.body, model.Item) and cid_text(other.record.item_id) not in cut

@@ -26,7 +26,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.search.believed import is_text
 from pknd.authoring.drafts import notes_on
@@ -216,7 +216,7 @@ class Items:
         def work(db: sqlite3.Connection) -> ItemDetail:
             detail = detail_of(db, files, held, view, holders, now=now)
             others = [
-                Reference(cid_text(one.record.id), one.record.body.title)
+                Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
                 for one in self._related(db, held, _MOST_RELATED)
                 if isinstance(one.record.body, Item)
             ]
@@ -305,6 +305,7 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         audience,
         env.now(),
         feeds=not wanted.mine,
+        unanswered=wanted.unanswered,
     )
 
 

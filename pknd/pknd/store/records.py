@@ -166,7 +166,8 @@ class Filter:
     `since` and `now` in ms since 1970. `audience`: public, sealed (anything else), or the name that the
     sealed record says. `tags`: by the item's author, the user, or trusted people; with
     `authors_tags` by the item's author alone, as whoever asks may not be allowed to know the others.
-    Without `feeds` entries of feeds are left out.
+    Without `feeds` entries of feeds are left out. `unanswered`: questions within the horizon that only their
+    author or strangers commented on.
     """
 
     tags: tuple[str, ...] = ()
@@ -177,6 +178,7 @@ class Filter:
     now: int = 0
     authors_tags: bool = False
     feeds: bool = True
+    unanswered: bool = False
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -204,6 +206,12 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     elif wanted.audience is not None:
         clauses.append("record.audience = ?")
         values.append(wanted.audience)
+    if wanted.unanswered:
+        clauses.append(
+            f"record.kind = 'question' AND {BY_NEAR} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+            " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
+            f" AND answer.author <> record.author AND {BY_NEAR.replace('record.', 'answer.')})"
+        )
     if not wanted.feeds:
         clauses.append("record.item NOT IN (SELECT item FROM feed_entry)")
     for tag in wanted.tags:

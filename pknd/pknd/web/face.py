@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Callable, Iterable, Mapping
+from hashlib import blake2b
 from typing import Any
 
 from aiohttp import web
@@ -19,7 +20,7 @@ from pknd.services import Services
 from pknd.web.advice import way_on
 from pknd.web.gate import Gate
 from pknd.web.renderer import Renderer
-from pknd.web.words import KINDS, Speaker, counted, listed, readers, size, speaker, speaker_of, when
+from pknd.web.words import KINDS, Speaker, counted, day, listed, readers, size, speaker, speaker_of, when
 
 COOKIE = web.RequestKey("cookie", str)
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
@@ -28,6 +29,11 @@ TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 def cookie_name(port: int) -> str:
     """Cookies of one host are shared by its ports, and two people may have a page each on one machine."""
     return f"pkn-{port}"
+
+
+def digest(shown: object) -> str:
+    """Digest the data of a page or of a part of it, so that the script can tell a change."""
+    return blake2b(ascii(shown).encode(), digest_size=8).hexdigest()
 
 
 class Near:
@@ -80,12 +86,15 @@ class Near:
 
 
 class Face:
-    """The page as its handlers see it. `port` is set once it listens."""
+    """The page as its handlers see it. `port` is set once it listens; `commits` counts the store's."""
 
-    def __init__(self, services: Services, gate: Gate, *, now: Callable[[], int]) -> None:
+    def __init__(
+        self, services: Services, gate: Gate, *, now: Callable[[], int], commits: Callable[[], int]
+    ) -> None:
         self.services = services
         self.gate = gate
         self.now = now
+        self.commits = commits
         self.port = 0
         self.renderer = Renderer()
         self._near: tuple[int, Near] | None = None
@@ -98,6 +107,8 @@ class Face:
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
             "size": size,
+            "day": day,
+            "digest": digest,
             "listed": listed,
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": counted,

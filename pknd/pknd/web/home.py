@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-from contextlib import aclosing
+from collections.abc import Sequence
 
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.news import NewsReason
-from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.news import News, NewsReason
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.errors import DomainError
-from pknd.web.face import FACE, field, go_to
+from pknd.web.events import send_changes
+from pknd.web.face import FACE, Face, digest, field, go_to
 
 _NEWS_LINES = 12
 _LATELY, _QUESTIONS = 5, 3
+_ALIKE = 3
+"""An own note is named below a question if it is among so many that are most like it."""
 _NUMBER_CHARS = 16
 
 
@@ -31,14 +34,13 @@ def routes() -> list[web.RouteDef]:
 async def _home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
-    near, news, mine, asked, watches = await asyncio.gather(
+    near, news, mine, questions, watches = await asyncio.gather(
         face.near(),
         services.news.news(limit=_NEWS_LINES, bundled=True),
         services.items.listed(ListFilter(mine=True, limit=_LATELY)),
-        services.items.listed(ListFilter(kind=Kind.QUESTION, limit=10 * _QUESTIONS)),
+        _questions(face),
         services.news.watches(),
     )
-    questions = [one for one in asked.items if one.distance][:_QUESTIONS]
     state = await services.status.status()
     return face.page(
         request,
@@ -50,7 +52,8 @@ async def _home(request: web.Request) -> web.StreamResponse:
         left=news.left,
         trusting=news.trusting,
         joined=news.joined,
-        questions=questions,
+        questions=[(one, await _own_note_on(face, one)) for one in questions],
+        digest=_digest(news, questions),
         mine=mine.items,
         watches=watches.watches,
         state=state,
@@ -69,13 +72,24 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     return go_to("/")
 
 
+async def _questions(face: Face) -> list[ItemSummary]:
+    asked = await face.services.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
+    return [one for one in asked.items if one.distance][:_QUESTIONS]
+
+
+async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
+    alike = await face.services.discovering.related(question.id, limit=_ALIKE)
+    return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
+
+
+def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
+    return digest((news.upto, news.total, news.trusting, news.joined, [one.id for one in questions]))
+
+
 async def _events(request: web.Request) -> web.StreamResponse:
-    """Tell the open page when there are news: one line for each change, how many there are."""
     face = request.app[FACE]
-    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
-    await response.prepare(request)
-    with contextlib.suppress(ConnectionResetError):
-        async with aclosing(face.services.news.follow(limit=1, bundled=True)) as changes:
-            async for news in changes:
-                await response.write(f"event: news\ndata: {news.total}\n\n".encode())
-    return response
+
+    async def current() -> str:
+        return _digest(await face.services.news.news(limit=_NEWS_LINES, bundled=True), await _questions(face))
+
+    return await send_changes(request, current)

@@ -70,7 +70,7 @@ class WebPage:
         from pknd.web.server import application
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
-        face = Face(self._services(), gate, now=self._env.now)
+        face = Face(self._services(), gate, now=self._env.now, commits=lambda: self._env.store.commits)
         runner = web.AppRunner(
             application(face, self._acts),
             access_log=None,

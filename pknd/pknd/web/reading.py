@@ -12,7 +12,8 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pknd.control.contents import byte_range, send_content
 from pknd.errors import DomainError
-from pknd.web.face import FACE, Face
+from pknd.web.events import send_changes
+from pknd.web.face import FACE, Face, digest
 from pknd.web.links import PICTURES, Links, player_of
 from pknd.web.renderer import as_written
 from pknd.web.texts import cleaned
@@ -30,6 +31,7 @@ _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-s
 def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}", _item),
+        web.get("/items/{item}/events", _events),
         web.get("/items/{item}/content", _content),
         web.get("/items/{item}/small", _small),
     ]
@@ -60,8 +62,22 @@ async def _item(request: web.Request) -> web.StreamResponse:
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
+        digest=_digest(detail),
         measures=measures(detail),
     )
+
+
+def _digest(item: ItemDetail) -> str:
+    return digest((item.id, item.heads, item.text_state, item.comments, item.ratings, item.tags_by))
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    items, ref = request.app[FACE].services.items, request.match_info["item"]
+
+    async def current() -> str:
+        return _digest(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS))
+
+    return await send_changes(request, current)
 
 
 async def _rendered(face: Face, item: ItemDetail) -> Markup | None:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import time
+import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
@@ -24,6 +25,9 @@ _ASK_MS, _LIVE_MS = 3_000, 1_000
 _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
 _MOST_SHARES, _MOST_TAGS = 8, 2_000
+_LISTED = 30
+_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{2,}$")
+"""A plain word at the very end: no filter, no word to leave out, no end of a phrase."""
 _DAY_MS = 24 * 3600 * 1000
 
 
@@ -33,6 +37,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/searches", _save),
         web.post("/searches/{name}/remove", _forget),
         web.get("/tags", _tags),
+        web.get("/who", _who),
     ]
 
 
@@ -47,6 +52,7 @@ class _Wanted:
     since: str | None
     only: bool
     everyone: bool
+    unanswered: bool
     limit: int
 
     def address(self, **changes: str | None) -> str:
@@ -59,6 +65,7 @@ class _Wanted:
             "since": self.since,
             "only": "here" if self.only else None,
             "scope": "everyone" if self.everyone else None,
+            "unanswered": "1" if self.unanswered else None,
         }
         return "/search?" + urlencode({name: value for name, value in {**now, **changes}.items() if value})
 
@@ -76,6 +83,7 @@ def _wanted(query: Mapping[str, str]) -> _Wanted:
         since if since in _SINCE else None,
         query.get("only") == "here",
         query.get("scope") == "everyone",
+        bool(query.get("unanswered")),
         _MORE_HITS if query.get("more") else _HITS,
     )
 
@@ -85,7 +93,6 @@ async def _search(request: web.Request) -> web.StreamResponse:
     wanted = _wanted(request.query)
     is_live = request.query.get("part") == "list"
     now = face.now()
-    began = time.perf_counter()
     since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
     near = await face.near(within_ms=_TYPING_MS if is_live else 0)
     result, listed = None, None
@@ -102,11 +109,19 @@ async def _search(request: web.Request) -> web.StreamResponse:
             explain=not is_live,
             timeout_ms=_LIVE_MS if is_live else _ASK_MS,
         )
-        result = await _answer(face, ask)
+        result = await _results(face, ask, typed=request.query["q"], is_live=is_live)
     else:
         tags = () if wanted.tag is None else (wanted.tag,)
         listed = await face.services.items.listed(
-            ListFilter(tags=tags, author=wanted.by, kind=wanted.kind, since=since, limit=wanted.limit)
+            ListFilter(
+                tags=tags,
+                author=wanted.by,
+                kind=wanted.kind,
+                since=since,
+                limit=_LISTED,
+                cursor=request.query.get("after") or None,
+                unanswered=wanted.unanswered,
+            )
         )
     found = result.hits if result is not None else () if listed is None else listed.items
     asked = [near.called(one) for one in near.people if one.online and one.distance]
@@ -118,7 +133,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         found=found,
         near=near,
         asked=asked,
-        took=time.perf_counter() - began,
+        cursor=None if listed is None else listed.cursor,
         by_whom=_shares(one.author for one in found),
         about=_shares(tag for one in found for tag in one.tags),
         by=None if wanted.by is None else near[wanted.by],
@@ -138,6 +153,19 @@ async def _forget(request: web.Request) -> web.StreamResponse:
     await face.form(request)
     await face.services.news.remove(request.match_info["name"])
     return go_to("/")
+
+
+async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:
+    """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
+    if not _UNFINISHED.search(typed):
+        return await _answer(face, ask)
+    begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL)
+    if is_live:
+        return await _answer(face, begun)
+    result = await _answer(face, ask)
+    if not result.hits and (completed := await _answer(face, begun)).hits:
+        return completed
+    return result
 
 
 async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
@@ -160,3 +188,9 @@ async def _tags(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     tags = await face.services.items.tags(author=None, limit=_MOST_TAGS)
     return face.page(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
+
+
+async def _who(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    experts = await face.services.discovering.who(WhoRequest(request.query.get("q", "")))
+    return face.page(request, "who.html", experts=experts, near=await face.near())

@@ -10,6 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, TextState
 from pkn_protocol.control.pages import CutRequest, MergeRequest
+from pkn_protocol.control.people import Trust
 from pknd.errors import DomainError
 from pknd.web.differences import choices, chosen, places
 from pknd.web.face import FACE, field, go_to
@@ -45,6 +46,7 @@ async def _changes(request: web.Request) -> web.StreamResponse:
         request,
         "changes.html",
         changes=changes,
+        kind=(await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)).kind,
         places=await asyncio.to_thread(lambda: list(places(changes.diff))),
         by=by,
         near=near,
@@ -80,6 +82,8 @@ async def _join(request: web.Request) -> web.StreamResponse:
     others, text = tuple(field(fields, "merged").split()), None
     if "text" in fields:
         text = field(fields, "text")
+    elif cutting := field(fields, "cutting"):
+        others = (cutting,)
     elif others:
         first = await face.services.pages.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
@@ -108,12 +112,22 @@ async def _open(request: web.Request) -> web.StreamResponse:
     detail = await face.services.items.show(ref, fetch=True, timeout_s=_WAIT_SECONDS)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "a cutting needs a text that is here and not too long")
-    return face.page(request, "cut.html", item=detail, trouble="")
+    if detail.audience == "public":
+        default = (await face.services.config.setting("default_audience")).value
+        audiences = ["private", "trusted", "public", default]
+    else:
+        default = detail.audience if detail.trust is Trust.SELF else "private"
+        audiences = ["private", default]
+    return face.page(request, "cut.html", item=detail, audiences=dict.fromkeys(audiences), default=default)
 
 
 async def _cut(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
-    wanted = CutRequest(text=field(fields, "text"), title=" ".join(field(fields, "title").split()) or None)
+    wanted = CutRequest(
+        text=field(fields, "text"),
+        title=" ".join(field(fields, "title").split()) or None,
+        audience=field(fields, "to") or None,
+    )
     published = await face.services.pages.cut(ref, wanted)
     return go_to(f"/items/{published.item}")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
@@ -81,6 +81,15 @@ def when(time_ms: int, now_ms: int) -> str:
         return _DAYS[then.weekday()]
     day = f"{then.day} {_MONTHS[then.month - 1]}"
     return day if then.year == now.year else f"{day} {then.year}"
+
+
+def day(time_ms: int) -> str:
+    """Say the date that a text gives itself. It is the same in every time zone."""
+    try:
+        then = datetime.fromtimestamp(time_ms / 1000, UTC)
+    except (OverflowError, OSError, ValueError):
+        return "some day"
+    return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"
 
 
 def listed(words: list[str]) -> str:

@@ -15,17 +15,19 @@ from aiohttp import web
 from multidict import MultiMapping
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, Published, PublishRequest, TextState
+from pkn_protocol.control.items import EditRequest, ItemDetail, Published, PublishRequest, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pknd.control.replies import explained
 from pknd.errors import DomainError
 from pknd.web.face import FACE, Face, field, go_to
+from pknd.web.links import Links
 from pknd.web.texts import cleaned
 from pknd.web.words import readers
 
 _AUDIENCES = ("private", "trusted", "public")
+_KINDS = {"question": Kind.QUESTION, "page": Kind.PAGE}
 _FETCH_SECONDS = 10.0
 _NAME_BYTES = 200
 
@@ -49,7 +51,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     """An empty sheet, or one that begins with what the address gives."""
     face = request.app[FACE]
     given = {name: request.query.get(name, "") for name in ("title", "text", "tags")}
-    kind = "question" if request.query.get("kind") == "question" else "note"
+    kind = _KINDS.get(request.query.get("kind", ""), Kind.NOTE)
     default = (await face.services.config.setting("default_audience")).value
     return await _sheet(request, {**given, "kind": kind, "to": default})
 
@@ -74,7 +76,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             text=text if text.strip() else title,
             title=title or None,
             tags=_tags(field(fields, "tags")),
-            kind=Kind.QUESTION if field(fields, "kind") == "question" else None,
+            kind=_KINDS.get(field(fields, "kind")),
             audience=audience,
             secret=field(fields, "secret") == "yes",
         )
@@ -156,15 +158,16 @@ async def _preview(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     page = await face.renderer.markdown(field(fields, "text"))
-    shown = await asyncio.to_thread(cleaned, page, _pending)
+    links = Links(())
+    if base := field(fields, "base"):
+        links = Links((await face.services.items.show(base, fetch=False, timeout_s=_FETCH_SECONDS)).linked)
+
+    def find(href: str) -> str:
+        # The script knows the files that were chosen and are no items yet.
+        return links.find(href) or f"/pending/{quote(href, safe='')}"
+
+    shown = await asyncio.to_thread(lambda: cleaned(links.in_place(page), find))
     return web.Response(text=str(shown), content_type="text/html", charset="utf-8")
-
-
-def _pending(href: str) -> str:
-    """An address for what a text names and is no item yet: the script knows the files that were chosen."""
-    if href.startswith("pkn:"):
-        return f"/items/{quote(href.removeprefix('pkn:'), safe='')}"
-    return f"/pending/{quote(href, safe='')}"
 
 
 async def _open(request: web.Request) -> web.StreamResponse:
@@ -173,40 +176,56 @@ async def _open(request: web.Request) -> web.StreamResponse:
     detail = await face.services.items.show(request.match_info["item"], fetch=True, timeout_s=_FETCH_SECONDS)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
-    near = await face.near()
     values = {"title": detail.title, "text": detail.text, "tags": ", ".join(detail.tags)}
-    own = detail.trust is Trust.SELF
-    told = readers(detail.audience, near.trusted, own=own, author=detail.author_name)
-    return face.page(request, "edit.html", item=detail, values=values, readers=told, trouble="")
+    return await _edit_sheet(request, detail, values)
 
 
 async def _edit(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     ref = request.match_info["item"]
     fields = await face.form(request)
-    change = EditRequest(
-        text=field(fields, "text"),
-        title=" ".join(field(fields, "title").split()) or None,
-        tags=_tags(field(fields, "tags")),
-        base=field(fields, "base") or None,
-    )
+    detail = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    files: list[tuple[str, Published]] = []
     try:
-        published = await face.services.items.edit(ref, change)
-    except DomainError as error:
-        detail = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
-        near = await face.near()
-        own = detail.trust is Trust.SELF
-        told = readers(detail.audience, near.trusted, own=own, author=detail.author_name)
-        return face.page(
-            request,
-            "edit.html",
-            status=422,
-            item=detail,
-            values=_texts(fields),
-            readers=told,
-            trouble=error.message,
+        if _takes_files(detail):
+            await _upload(face, fields, detail.audience, files)
+        change = EditRequest(
+            text=_with_pictures(field(fields, "text"), files),
+            title=" ".join(field(fields, "title").split()) or None,
+            tags=_tags(field(fields, "tags")),
+            base=field(fields, "base") or None,
         )
+        published = await face.services.items.edit(ref, change)
+    except (DomainError, OSError) as error:
+        for _, one in files:
+            await face.services.items.retract(one.id)
+        return await _edit_sheet(request, detail, _texts(fields), explained(error, request).message)
     return go_to(f"/items/{published.item}")
+
+
+def _takes_files(item: ItemDetail) -> bool:
+    """Tell whether a text can show a new file, and whether the user can give that to exactly its readers."""
+    is_own = all(one.own for one in item.contributors)
+    return item.media_type == "text/markdown" and (is_own or item.audience == "public")
+
+
+async def _edit_sheet(
+    request: web.Request, detail: ItemDetail, values: Mapping[str, str], trouble: str = ""
+) -> web.StreamResponse:
+    face = request.app[FACE]
+    near = await face.near()
+    own = detail.trust is Trust.SELF
+    told = readers(detail.audience, near.trusted, own=own, author=detail.author_name)
+    return face.page(
+        request,
+        "edit.html",
+        status=422 if trouble else 200,
+        item=detail,
+        values=values,
+        readers=told,
+        takes_files=_takes_files(detail),
+        trouble=trouble,
+    )
 
 
 Act = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
@@ -224,6 +243,9 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
 
 
 async def _comment(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    if edited := field(fields, "edit"):
+        await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
+        return f"c-{edited}"
     request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
     written = await face.services.remarks.comment(ref, request)
     return f"c-{written.id}"
@@ -265,4 +287,4 @@ def _tags(typed: str) -> tuple[str, ...]:
 
 
 def _texts(fields: Mapping[str, Any]) -> dict[str, str]:
-    return {name: field(fields, name) for name in ("title", "text", "tags", "to", "kind")}
+    return {name: field(fields, name) for name in ("title", "text", "tags", "to", "kind", "base")}

@@ -170,6 +170,7 @@ class Reference:
     id: str
     title: str
     stranger: bool = False
+    author: str = ""
 
 
 @dataclass(frozen=True, slots=True)

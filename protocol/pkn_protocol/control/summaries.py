@@ -45,7 +45,8 @@ class ItemSummary:
 
 @dataclass(frozen=True, slots=True)
 class ListFilter:
-    """`author` is a reference to a person; `since` in ms; `cursor` from the page before."""
+    """`author` is a reference to a person; `since` in ms; `cursor` from the page before. `unanswered`: only
+    questions by the user and people near that no other one of them has answered."""
 
     tags: tuple[str, ...] = ()
     author: str | None = None
@@ -55,6 +56,7 @@ class ListFilter:
     mine: bool = False
     limit: int = 50
     cursor: str | None = None
+    unanswered: bool = False
 
 
 @dataclass(frozen=True, slots=True)

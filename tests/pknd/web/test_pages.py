@@ -309,3 +309,54 @@ async def test_an_invitation_is_made_shown_and_accepted(
         status, page = await browser.send("/connect", address=f"Come in: {invitation}")
     assert status == 200
     assert "You trust Bruno" in page
+
+
+async def test_half_a_word_finds_the_whole_one(anna: Inside, browser: Browser) -> None:
+    await published(anna, "# Over the waves\n\nThe albatross hardly flaps. 東京大学の研究")
+    for typed in ("part=list&q=alba", "q=alba", "part=list&q=albatross", "part=list&q=大学の研究"):
+        assert "Over the waves" in (await browser.get(f"/search?{typed}"))[1], typed
+    assert "Over the waves" not in (await browser.get("/search?part=list&q=alba+"))[1]
+
+
+async def test_a_list_goes_on_to_its_oldest_note(anna: Inside, browser: Browser) -> None:
+    for number in range(31):
+        await published(anna, f"# Walk {number}.")
+    _, page = await browser.get("/search")
+    assert "Walk 0." not in page
+    [older] = re.findall(r'href="([^"]+)">Older ones', page)
+    _, page = await browser.get(older)
+    assert "Walk 0." in page and "Older ones" not in page
+
+
+@pytest.mark.parametrize("text", ["", " \n", "x" * 100_000, "red \x1b[31m", "a\x00b"], ids=range(5))
+async def test_a_bad_comment_changes_nothing(anna: Inside, browser: Browser, text: str) -> None:
+    item = await published(anna, "# Stall")
+    status, page = await browser.send(f"/items/{item}/comments", text=text)
+    assert status in (400, 413) and "The comment " in page
+    assert (await anna.daemon.items.show(item, fetch=False, timeout_s=1)).comments == ()
+
+
+async def test_a_cutting_keeps_its_picture_and_gives_changes_back(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    text = "# Reeds\n\n![flock](flock.png)\n\nThey come at dusk.\n"
+    (tmp_path / "flock.png").write_bytes(photo("PNG"))
+    (tmp_path / "reeds.md").write_text(text)
+    picture, item = [
+        (await anna.daemon.items.publish(PublishRequest(path=str(tmp_path / name)))).item
+        for name in ("flock.png", "reeds.md")
+    ]
+    assert f"/items/{picture}/content" in (await browser.send("/preview", base=item, text=text))[1]
+    _, page = await browser.send(f"/items/{item}/cut", text=text.replace("dusk", "dawn"), to="trusted")
+    assert f"/items/{picture}/content" in page
+    [cutting] = re.findall(r'name="cutting" value="(\w+)"', (await browser.get(f"/items/{item}"))[1])
+    _, page = await browser.send(f"/items/{item}/merge", cutting=cutting)
+    assert "at dawn" in page and "Version 2" in page
+    assert "not the current version" in (await browser.get(f"/items/{item}@1"))[1]
+
+
+async def test_a_refused_edit_remembers_its_version(anna: Inside, browser: Browser) -> None:
+    item = await published(anna, "# Stall")
+    await anna.daemon.items.edit(item, EditRequest(text="# Stall\n\nWritten meanwhile."))
+    status, page = await browser.send(f"/items/{item}/edit", text=KEY, base=item)
+    assert status == 422 and f'name="base" value="{item}"' in page

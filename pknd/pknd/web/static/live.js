@@ -24,14 +24,15 @@ if (field) {
   let asking = false;
 
   const showFor = async (words) => {
-    const show = words.length > 1 && words !== began.trim();
+    // A space at the end is sent too: it says that the last word is whole.
+    const show = words.trim().length > 1 && words.trim() !== began.trim();
     let rows = "";
     if (show) {
       // This machine answers alone: words half typed never leave it.
       const answer = await fetch(`/search?part=list&q=${encodeURIComponent(words)}`);
       rows = answer.ok ? await answer.text() : "";
     }
-    if (words !== field.value.trim()) return showFor(field.value.trim());
+    if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
     others.forEach((part) => (part.hidden = show));
     if (!show) return;
@@ -44,7 +45,7 @@ if (field) {
   const look = (event) => {
     if (asking || event.isComposing) return; // half a Japanese word is no word yet
     asking = true;
-    showFor(field.value.trim()).finally(() => (asking = false));
+    showFor(field.value.trimStart()).finally(() => (asking = false));
   };
   field.addEventListener("input", look);
   field.addEventListener("compositionend", look);
@@ -55,7 +56,7 @@ if (field) {
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     if (event.key === "/" && !typing) field.select();
-    else if (event.key === "?" && !typing) document.querySelector("#keys").showModal();
+    else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
     else if (event.key === "Escape" && !results.hidden) {
       field.value = began;
       field.focus();
@@ -73,11 +74,12 @@ const shown = document.querySelector("[data-shown]");
 const files = document.querySelector("#files");
 if (sheet && shown) {
   const token = sheet.form.elements.token.value;
+  const base = sheet.form.elements.base?.value ?? "";
   let waiting = 0;
   let asked = 0;
   const show = async () => {
     const mine = ++asked;
-    const answer = await fetch("/preview", { method: "POST", body: new URLSearchParams({ token, text: sheet.value }) });
+    const answer = await fetch("/preview", { method: "POST", body: new URLSearchParams({ token, base, text: sheet.value }) });
     if (!answer.ok || mine !== asked) return;
     const page = document.createElement("template"); // nothing in it is loaded yet
     page.innerHTML = await answer.text();
@@ -85,7 +87,8 @@ if (sheet && shown) {
     for (const picture of page.content.querySelectorAll(`img[src^="${PENDING}"]`)) {
       const name = decodeURIComponent(picture.getAttribute("src").slice(PENDING.length).replace(/\/content$/, ""));
       const file = [...(files?.files || [])].find((one) => one.name === name);
-      if (file) picture.src = URL.createObjectURL(file);
+      if (file && !file.type.startsWith("image/")) picture.replaceWith(name);
+      else if (file) picture.src = URL.createObjectURL(file);
       else picture.removeAttribute("src");
     }
     shown.replaceChildren(page.content);
@@ -96,6 +99,14 @@ if (sheet && shown) {
     waiting = setTimeout(show, 300);
   });
   if (sheet.value.trim()) show();
+
+  // A click on a link must not cost a text that is not published yet.
+  let sent = false;
+  sheet.form.addEventListener("submit", () => (sent = true));
+  sheet.addEventListener("input", () => (sent = false));
+  addEventListener("beforeunload", (event) => {
+    if (!sent && sheet.value !== sheet.defaultValue) event.preventDefault();
+  });
 }
 
 // Pictures that are dropped or pasted into the text stand where the cursor is, and travel with the form.
@@ -120,31 +131,48 @@ if (sheet && files) {
   sheet.addEventListener("paste", (event) => put(event.clipboardData.files, event));
 }
 
-// New things appear by themselves on the first page, unless somebody is typing there.
-const news = document.querySelector("#news");
-if (news) {
-  const events = new EventSource("/events");
-  let known = null;
-  events.addEventListener("news", async (event) => {
-    const before = known;
-    known = event.data;
-    if (before === null || before === known) return;
-    const page = new DOMParser().parseFromString(await (await fetch("/")).text(), "text/html");
-    const fresh = page.querySelector("#news");
-    const old = document.querySelector("#news");
-    if (!fresh) return;
-    // The page of the first day has nothing but a place to write: with the first news it becomes another one.
-    if ("first" in old.dataset && !document.querySelector("#first").value) location.reload();
-    else if (!("first" in old.dataset)) old.replaceWith(fresh);
-  });
-  addEventListener("pagehide", () => events.close());
-}
-
-for (const moment of document.querySelectorAll("[data-at]")) {
-  moment.addEventListener("click", (event) => {
-    const player = document.querySelector("audio, video");
-    event.preventDefault();
-    player.currentTime = Number(moment.dataset.at);
-    player.play();
-  });
+// New things appear by themselves. A part is replaced when its digest changes, but never while it is in use.
+const followed = document.querySelector("[data-events]");
+if (followed) {
+  const AGAIN_MS = 3000;
+  let events = null;
+  let waiting = 0;
+  let asked = 0;
+  const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
+  const inUse = (part) =>
+    typedIn(part) ||
+    part.querySelector("details[open], :focus-visible") ||
+    [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
+  const take = (page) => {
+    clearTimeout(waiting);
+    // The page of the first day becomes another one with the first note.
+    if (document.querySelector("#first") && !page.querySelector("#first") && !typedIn(main)) return location.reload();
+    let left = false;
+    for (const old of document.querySelectorAll("[data-part]")) {
+      const fresh = page.getElementById(old.id);
+      if (!fresh || fresh.dataset.part === old.dataset.part) continue;
+      if (inUse(old)) left = true;
+      else {
+        old.dataset.part = fresh.dataset.part;
+        old.innerHTML = fresh.innerHTML;
+      }
+    }
+    if (left) waiting = setTimeout(take, AGAIN_MS, page);
+  };
+  const changed = async ({ data }) => {
+    if (data === followed.dataset.digest) return;
+    followed.dataset.digest = data;
+    const mine = ++asked;
+    const answer = await fetch(location.pathname);
+    const text = await answer.text();
+    if (answer.ok && mine === asked) take(new DOMParser().parseFromString(text, "text/html"));
+  };
+  // Browsers open six connections to a host: tabs in the background must not keep theirs.
+  const listen = () => {
+    events?.close();
+    events = document.hidden ? null : new EventSource(followed.dataset.events);
+    events?.addEventListener("message", changed);
+  };
+  document.addEventListener("visibilitychange", listen);
+  listen();
 }
