@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import os
 import tarfile
 import zipfile
@@ -306,3 +307,18 @@ class TestHostile:
         os.truncate(tmp_path / "N.enex", (tmp_path / "N.enex").stat().st_size - 400)
         out = unfolded(tmp_path / "N.enex")
         assert (out.notes, len(out.problems)) == (1, 1)
+
+
+@pytest.mark.parametrize(("separator", "encoding"), [(";", "cp1252"), ("\t", "utf-16"), (", ", "utf-8")])
+def test_a_table_that_a_spreadsheet_saved(tmp_path: Path, separator: str, encoding: str) -> None:
+    rows = ['"Title"|URL|time_added|status', "Käse und Brötchen|https://example.org/|1|archive", "|||"]
+    (tmp_path / "a.csv").write_bytes("\r".join(rows).replace("|", separator).encode(encoding))
+    out = unfolded(tmp_path / "a.csv")
+    assert (list(out.keys), out.remarks) == (["Käse und Brötchen.md"], [])
+
+
+def test_a_private_address_stays_private_and_titles_stay_whole(tmp_path: Path) -> None:
+    title = "Router 👩\u200d🔧"
+    (tmp_path / "a").write_text(json.dumps([{"description": title, "extended": "", "href": "http://nas/"}]))
+    [text] = texts(tmp_path / "a").values()
+    assert title in text and 'private: "true"' in text

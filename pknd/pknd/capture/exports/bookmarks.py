@@ -6,6 +6,7 @@ from collections.abc import Generator, Iterable, Sequence
 from dataclasses import dataclass
 
 from pkn_protocol.records.limits import URL_BYTES
+from pknd.capture.addresses import private_reason
 from pknd.capture.exports.unfolding import Note, Unfolding, key_of
 
 _WEB = ("http://", "https://")
@@ -49,6 +50,14 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: Unfolding) -> Generator[
         out.remarks.append(
             f"{others} {'entry is' if others == 1 else 'entries are'} left out: no web address (scripts, or"
             " pages of the browser itself)"
+        )
+    telling = [note for url, note in found.items() if note.held_back is None and private_reason(url)]
+    for note in telling:
+        note.held_back = ("private", "true")
+    if telling:
+        out.remarks.append(
+            f"{len(telling)} {'bookmark stays' if len(telling) == 1 else 'bookmarks stay'} private:"
+            " the address is in a private network, or has a password or token in it"
         )
     for url, note in found.items():
         out.write_note(out.place((), note.title, ".md"), key_of(url), note)

@@ -18,14 +18,13 @@ from pknd.capture.exports.joplin import unfold_joplin
 from pknd.capture.exports.netscape import unfold_html_bookmarks
 from pknd.capture.exports.notion import is_notion, unfold_notion
 from pknd.capture.exports.pinboard import unfold_pinboard
-from pknd.capture.exports.pocket import COLUMNS, unfold_pocket
+from pknd.capture.exports.pocket import separator_of, unfold_pocket
 from pknd.capture.exports.unfolding import Unfolding
 from pknd.capture.exports.vault import is_notes, is_vault, unfold_vault
 from pknd.capture.exports.zips import open_zip
 
 _HEAD_BYTES = 16 * 1024
 _TEXT_BYTES = 16 * 1024 * 1024
-_MOST_BYTES = 16 * 1024 * 1024
 _XML = (
     r"\s*(?:<\?xml[^>]{0,200}>\s*)?(?:<!--.{0,500}?-->\s*)?"
     r"(?:<!DOCTYPE[^>\[]{0,300}(?:\[.{0,2000}?\]\s*)?>\s*)?"
@@ -56,12 +55,14 @@ def _html(name: str, place: str) -> Format:
 
 
 _BROWSER = _html("Browser bookmarks", "browser")
-_OLD_POCKET = _html("Pocket export", "pocket")
 # The first expression that the beginning of a text matches tells the program.
 _TEXTS = (
     (re.compile(_XML + r"<en-export[\s>]", re.DOTALL | re.IGNORECASE), EVERNOTE),
     (re.compile(_XML + r"<posts\s[^>]*>\s*<post\s[^>]*\bhref=", re.DOTALL), PINBOARD),
-    (re.compile(r'\s*\[\s*\{\s*"href"\s*:.*?"description"\s*:.*?"extended"\s*:', re.DOTALL), PINBOARD),
+    (
+        re.compile(r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', re.DOTALL),
+        PINBOARD,
+    ),
     (
         re.compile(r".{0,500}?<title>Pocket Export</title>", re.DOTALL | re.IGNORECASE),
         _html("Pocket export", "pocket"),
@@ -90,10 +91,10 @@ def recognise(path: Path) -> Format | None:
         return _in_zip(path)
     if head[257:262] == b"ustar" and re.match(rb"(?:\./)?[0-9a-f]{32}\.md\0|resources/", head[:100]):
         return JOPLIN if _is_joplin(path) else None
-    text = head.decode("utf-8-sig", "ignore")
+    text = head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
     if _NETSCAPE.match(text):
         return next((known for mark, known in _OF_SERVICES if mark.search(text)), _BROWSER)
-    if set(text.partition("\n")[0].strip().split(",")) >= COLUMNS:
+    if separator_of(text) is not None:
         return POCKET
     return next((known for mark, known in _TEXTS if mark.match(text)), None)
 
@@ -141,4 +142,4 @@ def _in_zip(path: Path) -> Format | None:
 def _is_pocket(archive: zipfile.ZipFile, table: str) -> bool:
     with archive.open(table) as file:
         first = file.readline(_HEAD_BYTES).decode("utf-8-sig", "ignore")
-    return set(first.strip().split(",")) >= COLUMNS
+    return separator_of(first) is not None

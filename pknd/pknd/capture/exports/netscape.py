@@ -8,6 +8,7 @@ from html import unescape
 from pathlib import Path
 
 from pknd.capture.captured import CaptureError
+from pknd.capture.encodings import decode_page
 from pknd.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.capture.exports.unfolding import Unfolding
 
@@ -46,7 +47,7 @@ def read_text(path: Path, name: str) -> str:
     """
     if path.stat().st_size > MOST_BYTES:
         raise CaptureError("too-large", f"{name} is larger than 256 MiB", "export fewer bookmarks at once")
-    return path.read_bytes().decode("utf-8-sig", "replace")
+    return decode_page(path.read_bytes(), None)
 
 
 def _bookmarks(source: str) -> Iterator[Bookmark]:

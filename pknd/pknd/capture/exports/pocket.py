@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 import zipfile
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -13,7 +14,13 @@ from pknd.capture.exports.netscape import MOST_BYTES, read_text
 from pknd.capture.exports.unfolding import Unfolding
 from pknd.capture.exports.zips import open_zip, read_entry
 
-COLUMNS = frozenset({"title", "url", "time_added", "status"})
+_COLUMNS = frozenset({"title", "url", "time_added", "status"})
+
+
+def separator_of(text: str) -> str | None:
+    """Find the separator of Pocket's table, which a spreadsheet may have changed; None for other texts."""
+    head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
+    return next((one for one in ",;\t" if {name.strip(' "') for name in head.split(one)} >= _COLUMNS), None)
 
 
 def unfold_pocket(path: Path, out: Unfolding) -> Generator[int, None, None]:
@@ -33,7 +40,14 @@ def _bookmarks(path: Path, out: Unfolding) -> Iterator[Bookmark]:
 
 
 def _in_table(text: str) -> Iterator[Bookmark]:
-    for row in csv.DictReader(io.StringIO(text, newline="")):
+    rows = csv.reader(
+        io.StringIO(text, newline=""), delimiter=separator_of(text) or ",", skipinitialspace=True
+    )
+    names = [name.strip().lower() for name in next(rows, ())]
+    for cells in rows:
+        row = dict(zip(names, map(str.strip, cells), strict=False))
+        if not any(row.values()):
+            continue
         added = row.get("time_added") or ""
         tags = [tag for tag in (row.get("tags") or "").split("|") if tag.strip()]
         if row.get("status") == "unread":

@@ -142,7 +142,8 @@ def note_text(note: Note) -> str:
 
 
 def _quoted(text: str) -> str:
-    plain = "".join(char if char.isprintable() else " " for char in text)
+    # Joiners belong to emoji and to Persian words.
+    plain = "".join(char if char.isprintable() or char in "\u200c\u200d" else " " for char in text)
     return json.dumps(" ".join(plain.split()), ensure_ascii=False)
 
 
