@@ -20,6 +20,7 @@ from bench.report import Figure, write
 BENCHMARKS = (
     "answers",
     "importing",
+    "following",
     "query_process",
     "freshness",
     "idle",

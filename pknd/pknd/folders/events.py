@@ -37,6 +37,7 @@ class FolderEvents:
         paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]
         self._notify = RustNotify(paths, False, False, 0, whole, False)
         self._changed = changed
+        self._paths = frozenset(paths)
         self._stop = threading.Event()
         self.is_broken = False
         threading.Thread(target=self._watch, name="folder events", daemon=True).start()
@@ -46,6 +47,8 @@ class FolderEvents:
         self._stop.set()
 
     def _watch(self) -> None:
+        from watchfiles import Change
+
         stand_back()
         with self._notify:
             while not self._stop.is_set():
@@ -57,4 +60,8 @@ class FolderEvents:
                     self._changed()
                     return
                 if isinstance(found, set):
+                    # A watch ends with its folder, even if another one takes the name at once.
+                    self.is_broken |= any(
+                        kind == Change.deleted and path in self._paths for kind, path in found
+                    )
                     self._changed()

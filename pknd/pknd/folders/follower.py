@@ -39,8 +39,6 @@ RETRY_SECONDS = 600.0
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
 _MOST_NOTES = 200
-_STALE_STAMPS = 1_000
-"""Files of a volume that comes and goes stay known, up to so many."""
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
 
 
@@ -64,6 +62,8 @@ class Follower:
         self._tell: Callable[[], None] = self._wake.set
         self._scan = Scan()
         self._scanned = 0.0
+        self._noticed: float | None = None
+        """Time of the first event since the last scan."""
         self._is_dirty = True
 
     @property
@@ -87,6 +87,7 @@ class Follower:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._wake.wait(), self._next() - self._env.monotonic())
                     self._is_dirty = True
+                    self._noticed = self._noticed or self._env.monotonic()
                 self._wake.clear()
         finally:
             self._watch(frozenset())
@@ -107,6 +108,8 @@ class Follower:
         times = [self._scanned + self._pause()]
         if self._is_dirty:
             times.append(self._scanned + self._scan.seconds / BUSY_SHARE)
+        if self._noticed is not None:
+            times.append(self._noticed + max(self.folder.rest, self._scan.seconds))
         if self._resting.next is not None:
             times.append(self._resting.next)
         return min(times)
@@ -119,6 +122,7 @@ class Follower:
 
     async def _look(self, now: float) -> None:
         self._is_dirty = False
+        noticed, self._noticed = self._noticed if self.state == WATCHED else None, None
         found = await in_own_thread(partial(scan, self.folder, self._known))
         self._scanned = self._env.monotonic()
         if found is None:
@@ -128,7 +132,8 @@ class Follower:
         waiting = self._resting.files
         changed = {path: waiting.get(path) for path in found.changed if self._is_wanted(path, now)}
         fresh = any(path not in self._resting for path in changed)
-        self._resting.see(await in_own_thread(partial(sightings, changed)), self._env.monotonic())
+        seen = await in_own_thread(partial(sightings, changed))
+        self._resting.see(seen, self._env.monotonic(), noticed)
         self.missing = await in_own_thread(
             partial(find_missing, self._env, self.folder, found, list(changed), self.missing, fresh=fresh)
         )
@@ -216,8 +221,9 @@ class Follower:
             del self.notes[next(iter(self.notes))]
 
     async def _forget_stale(self, found: Scan) -> None:
+        """Forget earlier states of files. A backup or a second renaming brings one back as a change."""
         stale = self._known - set(found.stamps.values())
-        if len(stale) > len(found.stamps) + _STALE_STAMPS:
+        if stale:
             self._known -= stale
             await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
 

@@ -11,11 +11,13 @@ MOST_RESTS = 60
 
 @dataclass(frozen=True, slots=True)
 class Sighting:
-    """State of a file: `stamp` changes with each save, `content` only with another text."""
+    """State of a file: `stamp` changes with each save, `content` only with another text. `age` is in
+    seconds since its last change."""
 
     stamp: bytes
     content: bytes
     size: int
+    age: float = 0.0
 
 
 @dataclass(slots=True)
@@ -47,14 +49,18 @@ class Resting:
         """The files that wait, as they were last seen."""
         return {path: one.sighting for path, one in self._files.items()}
 
-    def see(self, changed: Mapping[str, Sighting], now: float) -> None:
-        """Take in all changed files as they are at `now`. Others no longer wait."""
+    def see(self, changed: Mapping[str, Sighting], now: float, noticed: float | None = None) -> None:
+        """Take in all changed files as they are at `now`. Others no longer wait.
+
+        A large folder is scanned seconds after the event that was `noticed`. That time counts as rest.
+        """
         for path in self._files.keys() - changed.keys():
             del self._files[path]
         for path, sighting in changed.items():
             waiting = self._files.get(path)
             if waiting is None:
-                self._files[path] = _Waiting(sighting, now, now)
+                since = now if noticed is None else max(noticed, now - sighting.age)
+                self._files[path] = _Waiting(sighting, since, since)
                 continue
             if waiting.sighting.content != sighting.content:
                 waiting.last = now

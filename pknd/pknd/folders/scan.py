@@ -83,7 +83,8 @@ def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
             if before is not None and before.stamp == stamp:
                 found[path] = before
             else:
-                found[path] = Sighting(stamp, _content(path, about), about.st_size)
+                age = max(time.time() - about.st_ctime, 0.0)
+                found[path] = Sighting(stamp, _content(path, about), about.st_size, age)
         except OSError:
             continue
     return found

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest
@@ -57,6 +59,9 @@ class Garden:
     async def titles(self) -> list[str]:
         return sorted(await self.items())
 
+    async def has(self, title: str) -> bool:
+        return title in await self.items()
+
     async def becomes(self, *titles: str) -> None:
         await until_so("the items", self.titles, sorted(titles))
 
@@ -64,11 +69,7 @@ class Garden:
         """Wait until a file that was written last has gone out, and with it all before it."""
         write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
         title = (self.folder / "last.md").read_text()[2:].strip()
-
-        async def is_out() -> bool:
-            return title in await self.items()
-
-        await until_so("the last file", is_out, True)
+        await until_so("the last file", partial(self.has, title), True)
         (self.folder / "last.md").unlink()
 
 
@@ -195,3 +196,38 @@ async def test_only_one_of_two_nested_folders_is_followed(tmp_path: Path) -> Non
             assert "inside" in error.message
         else:
             raise AssertionError
+
+
+async def test_an_earlier_state_that_comes_back_is_a_change(tmp_path: Path) -> None:
+    async with following(tmp_path, {"bed/leek.md": LEEK, "kale.md": KALE}) as garden:
+        bed = garden.folder / "bed"
+        shutil.copytree(bed, tmp_path / "backup")
+        write(bed, {"leek.md": "# Spoiled\n"})
+        await garden.becomes("Kale", "Spoiled")
+        shutil.rmtree(bed)
+        shutil.copytree(tmp_path / "backup", bed)
+        await garden.becomes("Kale", "Leek")
+        # The folder is another one now, and is watched too.
+        for title in ("Onion", "Garlic"):
+            write(bed, {"leek.md": f"# {title}\n"})
+            await garden.becomes("Kale", title)
+
+
+async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
+    names = ["caf\u00e9", "cafe\u0301", "x" * 252, "-rf", "two\nlines", "Twin", "twin"]
+    async with following(tmp_path, {"kale.md": KALE}) as garden:
+        notes = garden.folder
+        os.mkfifo(notes / "pipe.md")
+        outside = write(tmp_path / "outside", {"diary.md": "# Diary\n"})
+        (notes / "link.md").symlink_to(outside / "diary.md")
+        (notes / "links").symlink_to(outside)
+        write(notes, {"empty.md": "", **{f"{name}.md": f"# Note {n}\n" for n, name in enumerate(names)}})
+        # Some disks take twins for one file.
+        titles = {(notes / f"{name}.md").read_text()[2:].strip() for name in names}
+        await garden.becomes("Kale", *titles)
+        write(notes, {"locked.md": LEEK})
+        (notes / "locked.md").chmod(0)
+        write(notes, {"kale.md": "# Chard\n"})
+        await until_so("the others", partial(garden.has, "Chard"), True)
+        (notes / "locked.md").chmod(0o600)
+        await garden.becomes("Chard", "Leek", *titles)
