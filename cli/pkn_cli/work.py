@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pkn_cli.client import JsonObject
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, Interrupted
+from pkn_cli.output.amounts import size
 from pkn_cli.output.progress import StatusLine
 
 _GO_ON = "run the same command again to continue"
@@ -28,7 +29,9 @@ def interruptible(done: Callable[[], str], hint: str = _GO_ON) -> Iterator[None]
         raise Interrupted(done(), hint) from None
 
 
-def run_work(app: App, path: str, request: JsonObject, what: str, *, hint: str = _GO_ON) -> JsonObject:
+def run_work(
+    app: App, path: str, request: JsonObject, what: str, *, hint: str = _GO_ON, in_bytes: bool = False
+) -> JsonObject:
     """Start work and return its summary; a status line shows the progress.
 
     After Ctrl-C the message says how much was done, then `hint`.
@@ -50,5 +53,8 @@ def run_work(app: App, path: str, request: JsonObject, what: str, *, hint: str =
                 return summary
             progress = event.get("progress") or {}
             done, total = int(progress.get("done") or 0), progress.get("total")
-            line.step(done, total, str(progress.get("what") or what))
+            if in_bytes and total:
+                line.amount(done, total, f"{size(done)} of {size(total)}")
+            else:
+                line.step(done, total, str(progress.get("what") or what))
     raise Failure("cut-off", "pknd ended before the work was done", "run the same command again to continue")

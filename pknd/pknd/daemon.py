@@ -32,6 +32,7 @@ from pknd.exporting.bundle_in import BundleImport, WorkWithBundles
 from pknd.exporting.exports import Exports
 from pknd.exporting.feed_writer import FeedWriter
 from pknd.exporting.own_feeds import OwnFeeds
+from pknd.feeds.enclosures import Enclosures
 from pknd.feeds.refresher import Refresher
 from pknd.feeds.service import FeedService
 from pknd.folders.service import Folders
@@ -309,7 +310,13 @@ class Daemon:
             online=has_network,
             chance=random.random,
         )
-        self.feeds = FeedService(env, refresher, self.feed_reader, Retracting(env, people, publisher))
+        self.feeds = FeedService(
+            env,
+            refresher,
+            self.feed_reader,
+            Retracting(env, people, publisher),
+            Enclosures(env, publisher, self.http),
+        )
         self.pages = pages = Pages(env, config, people, publisher, items)
         importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config, kept_up)

@@ -26,6 +26,8 @@ from pkn_protocol.control.exporting import (
 from pkn_protocol.control.feeds import (
     AddedFeeds,
     AddFeedRequest,
+    Download,
+    DownloadRequest,
     ExportedFeed,
     ExportFeedRequest,
     FeedChoice,
@@ -261,6 +263,8 @@ class FeedsService(Protocol):
     async def remove(self, ref: str, *, entries: bool) -> RemovedFeed: ...
 
     def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]: ...
+
+    def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]: ...
 
     async def exported(self) -> FeedList: ...
 

@@ -11,6 +11,7 @@ import click
 
 from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
+from pkn_cli.commands.feed_get import get
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.feed_choice import choice_of, choice_options
@@ -39,7 +40,7 @@ _LIST_ENDINGS = (".opml", ".xml")
 _TIME = re.compile(r"([0-9]{1,5})(m|h|d)")
 _UNITS = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _MOST_SAID = 10
-_SECONDS = 120.0
+_SECONDS = 180.0
 """A slow site, and a large feed to read."""
 
 
@@ -292,7 +293,7 @@ def _described(choice: FeedChoice) -> str:
     return " ".join(given) or "your public items"
 
 
-for _subcommand in (add, list_feeds, refresh, remove, export, serve):
+for _subcommand in (add, list_feeds, refresh, get, remove, export, serve):
     feed.add_command(_subcommand)
 
 COMMAND = feed

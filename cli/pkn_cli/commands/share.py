@@ -28,6 +28,8 @@ def share(app: App, item: str, audience: str, note: str) -> None:
 
     They find it in their news, even if they do not know its author. A sealed item cannot be shared, because
     its author chose the readers. Undo: pkn retract with the printed reference.
+
+    An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """
     request = ShareRequest(audience, note)
     reply = app.client.ask("POST", path_of("items", item, "share"), body=to_json(request))

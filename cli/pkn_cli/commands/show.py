@@ -68,6 +68,8 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
         app.note(
             f"the content is a web page; to save it: {app.typed(f'get {reference_of(detail)} -o FILE.html')}"
         )
+    if detail.enclosures:
+        app.note(f"to download the recording: {app.typed(f'feed get {reference_of(detail)}')}")
     if detail.lost_original is not None:
         typed = app.typed(f"get {reference_of(detail)} -o FILE")
         app.note(f"pkn: {detail.lost_original}; {typed} looks for a copy")

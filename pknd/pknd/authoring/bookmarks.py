@@ -14,7 +14,7 @@ from pknd.contents.content import read_whole
 from pknd.errors import DomainError
 from pknd.store.files import BlockFiles
 from pknd.store.originals import OriginalChanged
-from pknd.store.records import Held, get_row
+from pknd.store.records import NO_FEED_ENTRY, Held, get_row
 from pknd.trust.circles import PUBLIC
 
 _NOTE = "text/markdown"
@@ -55,9 +55,8 @@ def own_bookmark(
     """Find the newest own bookmark of an address, preferably for that audience; None if there is none."""
     rows = db.execute(
         # Most records are told apart by their bytes, without being decoded.
-        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"
-        # Entries of feeds are bookmarks that the user did not make.
-        " AND item NOT IN (SELECT item FROM feed_entry)"
+        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"  # noqa: S608
+        f" AND {NO_FEED_ENTRY}"
         " ORDER BY time DESC, rowid DESC",
         (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace")),
     ).fetchall()
@@ -65,6 +64,12 @@ def own_bookmark(
     return next(
         (one for one in found if audience == (one.record.audience or PUBLIC)), next(iter(found), None)
     )
+
+
+def is_feed_entry(db: sqlite3.Connection, held: Held) -> bool:
+    """Tell whether an item came from a feed."""
+    query = f"SELECT 1 FROM record WHERE rowid = ? AND NOT ({NO_FEED_ENTRY})"  # noqa: S608
+    return db.execute(query, (held.rowid,)).fetchone() is not None
 
 
 def _is_of(held: Held, url: str) -> bool:

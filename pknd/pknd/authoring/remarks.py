@@ -8,15 +8,19 @@ from collections.abc import Callable, Sequence
 from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
+from pknd.authoring.bookmarks import is_feed_entry, note_of
+from pknd.authoring.publish import Unchanged, prepare
 from pknd.authoring.publisher import Publisher
 from pknd.authoring.references import find_item, find_record
+from pknd.authoring.web_pages import entry_page
+from pknd.capture.addresses import private_reason
 from pknd.capture.secret_contents import secret_content
 from pknd.capture.tags import clean_tags
 from pknd.environment import Environment
@@ -156,6 +160,10 @@ class Remarks:
             )
         note = _checked_text(request.note, "note") if request.note else ""
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
+        if isinstance(item := held.record.body, Item) and await self._env.store.read(
+            lambda db: is_feed_entry(db, held)
+        ):
+            return await self._share_entry(held, item, request.audience, note)
         if held.record.audience is not None:
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -169,6 +177,26 @@ class Remarks:
         if current is not None and current.body == body and (current.audience or PUBLIC) == request.audience:
             return self._told(current, held, unchanged=True)
         return await self._write(held, "share", body, earlier=current, audience=request.audience)
+
+    async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
+        """Publish a bookmark of a feed's entry. Its text is the site's, and stays here."""
+        store, me = self._env.store, self._env.keys.author
+        if reason := "it has no web address" if item.url is None else private_reason(item.url):
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{_called(held)} is not shared: {reason}",
+                "publish a bookmark or a note of your own",
+            )
+        await asyncio.to_thread(_check_secret, note, audience)
+        page = await store.read(lambda db: entry_page(item.title, note_of(db, store.files, item)))
+        wanted = PublishRequest(url=item.url, text=note or None, audience=audience)
+        ready = await asyncio.to_thread(
+            prepare, store, self._publisher, wanted, page, me=me, default=audience
+        )
+        if isinstance(ready, Unchanged):
+            return self._told(ready.record, held, unchanged=True)
+        [made] = await self._publisher.publish([ready[0].draft])
+        return self._told(made.record, held)
 
     def _item_and_own(self, db: sqlite3.Connection, ref: str, kind: str) -> tuple[Held, list[Held]]:
         held = find_item(db, ref)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sqlite3
 import sys
 from contextlib import suppress
@@ -31,6 +32,7 @@ _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 """Large enough for a paper as PDF. The user waits for it."""
 _MARKUP_BYTES = 4 * 1024 * 1024
 """Beginning of a page that is parsed; its tree takes some fifty times as much memory."""
+_LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
 _HTML = ("text/html", "application/xhtml+xml")
 _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
@@ -89,6 +91,11 @@ class PageFetcher:
         # A list of links has no article, and still has words.
         title, text = title_and_text(source)
         return Facts(title=title or "", text=text)
+
+
+def entry_page(title: str, markdown: str) -> WebPage:
+    """Take a feed's entry for its page. Addresses are left out: those of a paid feed hold a token."""
+    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), PAGE_TEXT_BYTES).strip())
 
 
 def with_page(item: Item, text: str) -> Item:

@@ -8,6 +8,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import (
     MOST_ITEMS,
     AddFeedRequest,
+    DownloadRequest,
     ExportFeedRequest,
     FeedChoice,
     RefreshFeedsRequest,
@@ -50,6 +51,10 @@ def routes(feeds: FeedsService, own: OwnFeedsService, acts: Acts, streams: Strea
         wanted = await read_shape(request, RefreshFeedsRequest)
         return await streams.answer(request, work_events(feeds.refresh(wanted)))
 
+    async def download(request: web.Request) -> web.StreamResponse:
+        wanted = await read_shape(request, DownloadRequest)
+        return await streams.answer(request, work_events(feeds.download(wanted)))
+
     async def export(request: web.Request) -> web.StreamResponse:
         wanted = await read_shape(request, ExportFeedRequest)
         check_path(wanted.path)
@@ -77,6 +82,7 @@ def routes(feeds: FeedsService, own: OwnFeedsService, acts: Acts, streams: Strea
         web.get("/v1/feeds", listed),
         web.get("/v1/feeds/opml", exported),
         web.post("/v1/feeds/refresh", refresh),
+        web.post("/v1/feeds/download", download),
         web.delete("/v1/feeds/{feed}", acts.whole(remove)),
         web.post("/v1/export/feed", export),
         web.post("/v1/served-feeds", acts.whole(serve)),

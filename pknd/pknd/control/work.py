@@ -10,7 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.codec import Json, to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import BundleWritten, ExportSummary
-from pkn_protocol.control.feeds import ExportedFeed, RefreshedFeeds
+from pkn_protocol.control.feeds import Download, ExportedFeed, RefreshedFeeds
 from pkn_protocol.control.items import FetchSummary
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.work import (
@@ -51,6 +51,7 @@ async def work_events(
     | AsyncGenerator[Progress | RetractSummary, None]
     | AsyncGenerator[Progress | BundleWritten, None]
     | AsyncGenerator[Progress | RefreshedFeeds, None]
+    | AsyncGenerator[Progress | Download, None]
     | AsyncGenerator[Progress | ExportedFeed, None]
     | AsyncGenerator[Progress | ExportSummary, None],
 ) -> AsyncGenerator[dict[str, Json], None]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -71,12 +72,18 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     write: list[PlannedEntry] = []
     known: list[StoredEntry] = []
     listed: set[bytes] = set()
+    uses = Counter(one.url for one in facts.entries)
     for one in reversed(facts.entries):
-        guid = _digest(one.id or f"{one.title}\n{one.time}\n{one.text}")
+        # Many podcasts give their home page as the address of each episode.
+        is_own_address = bool(one.url) and uses[one.url] == 1 and one.url != facts.site
+        name = (
+            one.id if is_own_address or one.id != one.url else next((part.url for part in one.enclosures), "")
+        )
+        guid = _digest(name or f"{one.title}\n{one.time}\n{one.text}")
         if guid in listed:
             continue
         listed.add(guid)
-        address, digest = _digest(one.url) if one.url else None, _digest(repr((one, feed.tags)))
+        address, digest = _digest(one.url) if is_own_address else None, _digest(repr((one, feed.tags)))
         last, same = before.get(guid), elsewhere.get(address or b"")
         if last is None and same is not None and same.feed != feed.number:
             known.append(
@@ -134,8 +141,18 @@ def _written(planned: Sequence[PlannedEntry], made: Sequence[Made]) -> Iterator[
         )
 
 
+def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, keep: int) -> bool:
+    """Tell whether an entry that a feed still lists is about to expire."""
+    entries = entries_of(db, feed).values()
+    return any(one.listed and _expires_soon(one, now, keep) and _is_untouched(db, one) for one in entries)
+
+
+def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
+    return entry.expires is not None and entry.expires - now < keep // _RENEWED_AT
+
+
 def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int) -> bool:
-    if last.expires is not None and last.expires - now < keep // _RENEWED_AT:
+    if _expires_soon(last, now, keep):
         return True
     return last.digest != digest and now - last.written >= _LEAST_BETWEEN_MS
 

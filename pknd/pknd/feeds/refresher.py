@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -15,9 +16,9 @@ from pknd.authoring.publisher import Made, Publisher
 from pknd.config.file import ConfigFile
 from pknd.environment import Environment
 from pknd.errors import DomainError
-from pknd.feeds.entries import Plan, kept_on, plan_entries, remember
+from pknd.feeds.entries import Plan, kept_on, needs_renewal, plan_entries, remember
 from pknd.feeds.schedule import after_failure, after_success, is_due
-from pknd.http_client.client import Answer, HttpClient, Limits, Validators
+from pknd.http_client.client import Answer, HttpClient, Limits, Validators, web_address
 from pknd.http_client.failures import FetchError
 from pknd.media.feed_facts import FeedFacts
 from pknd.media.feed_reader import FeedReader
@@ -26,14 +27,17 @@ from pknd.store.feeds import (
     StoredEntry,
     StoredFeed,
     all_feeds,
+    feed_at,
     feed_numbered,
+    forget_lost_enclosures,
     marked_entries,
     put_entries,
     put_feed,
 )
 from pknd.trust.circles import PRIVATE
 
-LIMITS = Limits(most_bytes=10 * 1024 * 1024)
+LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
+"""A daily podcast lists thousands of episodes."""
 _HOSTS_AT_ONCE = 4
 _LOOK_AGAIN_SECONDS = 60.0
 _KEPT_AT_ONCE = 100
@@ -41,12 +45,13 @@ _KEPT_AT_ONCE = 100
 
 @dataclass(frozen=True, slots=True)
 class Looked:
-    """A feed after a look. `problem` None: all went well."""
+    """A feed after a look. `problem` None: all went well. `paused_until`: as its server asked."""
 
     feed: StoredFeed
     new: int = 0
     changed: int = 0
     problem: str | None = None
+    paused_until: int = 0
 
 
 class NoFeed(DomainError):
@@ -81,6 +86,10 @@ class Refresher:
     def every(self) -> int:
         """Milliseconds between two looks at a feed that has no time of its own."""
         return round(self._config.config.feed_hours * 3_600_000)
+
+    @property
+    def _keep_ms(self) -> int:
+        return round(self._config.config.feed_days * 86_400_000)
 
     def look_for_work(self) -> None:
         """Look at the schedule again."""
@@ -131,21 +140,28 @@ class Refresher:
         Raises:
             DomainError: there is none.
         """
-        answer, facts = await self._fetched(StoredFeed(0, address), Place.THIS_MACHINE)
+        url = address
+        answer, facts = await self._first_look(url, Place.THIS_MACHINE)
         if facts is not None and not facts.is_feed and facts.feeds:
-            answer, facts = await self._fetched(StoredFeed(0, facts.feeds[0]), answer.place)
+            url = facts.feeds[0]
+            answer, facts = await self._first_look(url, answer.place)
         if facts is None or not facts.is_feed:
             raise NoFeed(
                 ErrorCode.NOT_CAPTURED,
                 f"there is no feed at {address}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
-        url = answer.moved_to or (address if answer.address == address else answer.address)
-        return _with_marks(StoredFeed(0, url), answer), facts
+        # The target of a temporary redirect may work only for minutes.
+        return _with_marks(StoredFeed(0, answer.moved_to or url), answer), facts
+
+    async def _first_look(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+        web_address(url)
+        async with self._hosts[_host(url)]:
+            return await self._fetched(StoredFeed(0, url), found_in)
 
     async def take(self, feed: StoredFeed, facts: FeedFacts) -> Plan:
         """Write the entries of a feed that are new or have changed."""
-        now, keep = self._env.now(), round(self._config.config.feed_days * 86_400_000)
+        now, keep = self._env.now(), self._keep_ms
         plan = await self._env.store.read(lambda db: plan_entries(db, feed, facts, now=now, keep=keep))
         epoch = await self._publisher.epoch(PRIVATE)
         drafts = [one.draft for one in plan.write]
@@ -159,11 +175,17 @@ class Refresher:
             now_stored = await self._env.store.read(lambda db: feed_numbered(db, feed.number))
             if now_stored is None or now_stored.looked != feed.looked:
                 return Looked(now_stored or feed)
+            if now_stored.not_before > self._env.now():
+                return Looked(now_stored, problem="its server asked for a pause")
             looked = await self._looked(now_stored)
-        await self._env.store.write(lambda db: put_feed(db, looked.feed))
+            await self._env.store.write(lambda db: _note_look(db, looked))
         return looked
 
     async def _looked(self, feed: StoredFeed) -> Looked:
+        now, keep = self._env.now(), self._keep_ms
+        if await self._env.store.read(lambda db: needs_renewal(db, feed.number, now=now, keep=keep)):
+            # "Not modified" would let the entries of a quiet feed expire.
+            feed = replace(feed, etag=None, modified=None)
         try:
             answer, facts = await self._fetched(feed, Place.THIS_MACHINE)
             if facts is None and answer.data is not None:
@@ -174,9 +196,11 @@ class Refresher:
         except DomainError as error:
             return self._failed(feed, error)
         after = after_success(feed, now=self._env.now(), every=self.every, chance=self._chance())
-        if answer.moved_to is not None:
-            log.event("feeds.moved", feed=feed.number, url=answer.moved_to)
-            after = replace(after, url=answer.moved_to)
+        if (moved := answer.moved_to) is not None and not await self._env.store.read(
+            lambda db: feed_at(db, moved)
+        ):
+            log.event("feeds.moved", feed=feed.number, url=moved)
+            after = replace(after, url=moved)
         if facts is not None:
             after = replace(after, title=after.title or facts.title, site=facts.site or after.site)
             after = _with_marks(after, answer)
@@ -191,7 +215,9 @@ class Refresher:
         after = after_failure(
             feed, problem, now=self._env.now(), every=self.every, status=status, retry_after=retry_after
         )
-        return Looked(after, problem=problem)
+        return Looked(
+            after, problem=problem, paused_until=self._env.now() + retry_after * 1000 if retry_after else 0
+        )
 
     async def _fetched(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
@@ -222,6 +248,14 @@ class Refresher:
         record = made[0].record.id if made else entry.record
         kept = replace(entry, record=record, expires=None)
         await self._publisher.write(made, along=lambda db: put_entries(db, [kept]))
+
+
+def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
+    put_feed(db, looked.feed)
+    forget_lost_enclosures(db)
+    for other in all_feeds(db) if looked.paused_until else ():
+        if _host(other.url) == _host(looked.feed.url) and other.not_before < looked.paused_until:
+            put_feed(db, replace(other, not_before=looked.paused_until))
 
 
 def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:

@@ -13,6 +13,8 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import (
     AddedFeeds,
     AddFeedRequest,
+    Download,
+    DownloadRequest,
     Feed,
     FeedList,
     FeedProblem,
@@ -29,6 +31,7 @@ from pknd.capture.files import shown
 from pknd.capture.tags import clean_tags
 from pknd.environment import Environment
 from pknd.errors import DomainError
+from pknd.feeds.enclosures import Enclosures
 from pknd.feeds.opml import opml_of
 from pknd.feeds.refresher import LIMITS, Looked, Refresher
 from pknd.feeds.schedule import LEAST_EVERY_MS, after_success
@@ -54,11 +57,17 @@ class FeedService:
     """The feeds that the user follows."""
 
     def __init__(
-        self, env: Environment, refresher: Refresher, reader: FeedReader, retracting: Retracting
+        self,
+        env: Environment,
+        refresher: Refresher,
+        reader: FeedReader,
+        retracting: Retracting,
+        enclosures: Enclosures,
     ) -> None:
         self._env = env
         self._refresher = refresher
         self._reader = reader
+        self._enclosures = enclosures
         self._retracting = retracting
 
     async def add(self, request: AddFeedRequest) -> AddedFeeds:
@@ -162,6 +171,10 @@ class FeedService:
             ),
         )
 
+    def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
+        """Download the recording of an entry."""
+        return self._enclosures.download(request.item, request.number)
+
     async def exported(self) -> FeedList:
         """Write the feeds as an OPML file."""
         return FeedList(opml_of(await self._env.store.read(all_feeds)))
@@ -206,9 +219,10 @@ class FeedService:
 
         written = await self._env.store.write(work)
         self._refresher.look_for_work()
+        counts = await self._env.store.read(entry_counts)
         return AddedFeeds(
-            tuple([await self._told(feed) for feed, is_new in written if is_new]),
-            tuple([await self._told(feed) for feed, is_new in written if not is_new]),
+            tuple(self._shape(feed, 0) for feed, is_new in written if is_new),
+            tuple(self._shape(feed, counts.get(feed.number, 0)) for feed, is_new in written if not is_new),
             tuple(refused),
         )
 
@@ -259,7 +273,7 @@ def _added(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     known = feed_at(db, feed.url)
     if known is not None:
         return known, False
-    if len(all_feeds(db)) >= MOST_FEEDS:
+    if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MOST_FEEDS:
         raise DomainError(ErrorCode.TOO_MANY, f"you follow {MOST_FEEDS:,} feeds, the maximum", "remove one")
     return replace(feed, number=add_feed(db, feed)), True
 
@@ -272,7 +286,9 @@ def _found(db: sqlite3.Connection, ref: str) -> StoredFeed:
     """
     wanted = ref.strip()
     by_number = (
-        feed_numbered(db, int(wanted)) if wanted.isascii() and wanted.isdigit() and len(wanted) < 10 else None
+        feed_numbered(db, int(wanted))
+        if wanted.isascii() and wanted.isdigit() and len(wanted) < _NUMBER_CHARS
+        else None
     )
     if (found := by_number or feed_at(db, wanted)) is not None:
         return found

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import zlib
+from collections.abc import Awaitable, Callable
 
 import aiohttp
 
@@ -11,6 +12,8 @@ _GZIP_OR_ZLIB = 32 + zlib.MAX_WBITS
 PACKED = "gzip"
 """The encoding that we ask for. Servers call it by several names, and some send it unasked."""
 _PACKED_NAMES = frozenset({PACKED, "x-gzip", "deflate"})
+Sink = Callable[[bytes], Awaitable[None]]
+"""Receiver of the parts of a body that is too large for memory."""
 
 
 class TooLong(Exception):
@@ -49,3 +52,19 @@ async def read_body(response: aiohttp.ClientResponse, most: int) -> bytes:
     if unpacker is not None and received and not unpacker.eof:
         raise BadBody(encoding)
     return bytes(body)
+
+
+async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -> None:
+    """Pass on a body of at most so many bytes, which was asked for unpacked.
+
+    Raises:
+        TooLong, BadBody, aiohttp.ClientError
+    """
+    if (encoding := response.headers.get("Content-Encoding", "").strip().lower()) in _PACKED_NAMES:
+        raise BadBody(encoding)
+    received = 0
+    async for chunk in response.content.iter_any():
+        received += len(chunk)
+        if max(received, response.content_length or 0) > most:
+            raise TooLong
+        await sink(chunk)

@@ -19,7 +19,7 @@ from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.http_client.authorities import verifying_context
-from pknd.http_client.body import PACKED, BadBody, TooLong, read_body
+from pknd.http_client.body import PACKED, BadBody, Sink, TooLong, read_body, stream_body
 from pknd.http_client.failures import TOO_NEAR, FetchError, broken, refused
 from pknd.places import Place, place_of_host, place_of_ip
 from pknd.sizes import format_size
@@ -90,10 +90,11 @@ class HttpClient:
         limits: Limits = Limits(),
         validators: Validators = Validators(),
         found_in: Place = Place.THIS_MACHINE,
+        sink: Sink | None = None,
     ) -> Answer:
         """Fetch an address that the user typed, or one that was found in a page or feed of `found_in`.
 
-        `types`: the media types that are read; None for all.
+        `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
 
         Raises:
             FetchError: there is no usable answer.
@@ -112,7 +113,7 @@ class HttpClient:
         headers = {
             "User-Agent": self._agent,
             "Accept": "*/*" if types is None else ", ".join((*types, "*/*;q=0.1")),
-            "Accept-Encoding": PACKED,
+            "Accept-Encoding": PACKED if sink is None else "identity",
         }
         if validators.etag is not None:
             headers["If-None-Match"] = validators.etag
@@ -131,7 +132,7 @@ class HttpClient:
                     ),
                 ) as session,
             ):
-                return await _follow(session, url, guard, types, limits)
+                return await _follow(session, url, guard, types, limits, sink)
         except TimeoutError as error:
             raise FetchError(
                 ErrorCode.TIMED_OUT, f"{url.host} did not answer completely within {limits.seconds:.0f} s"
@@ -139,7 +140,12 @@ class HttpClient:
 
 
 async def _follow(
-    session: aiohttp.ClientSession, url: URL, guard: _Guard, types: Collection[str] | None, limits: Limits
+    session: aiohttp.ClientSession,
+    url: URL,
+    guard: _Guard,
+    types: Collection[str] | None,
+    limits: Limits,
+    sink: Sink | None,
 ) -> Answer:
     """Follow redirects to an answer."""
     moved_to: URL | None = None
@@ -150,7 +156,7 @@ async def _follow(
         try:
             async with session.get(url, allow_redirects=False) as response:
                 if response.status not in _REDIRECTS or "Location" not in response.headers:
-                    return await _read(response, guard, types, limits, moved_to)
+                    return await _read(response, guard, types, limits, moved_to, sink)
                 url = _target(url, response.headers["Location"])
                 is_moved = is_moved and response.status in _PERMANENT
                 moved_to = url if is_moved else moved_to
@@ -167,6 +173,7 @@ async def _read(
     types: Collection[str] | None,
     limits: Limits,
     moved_to: URL | None,
+    sink: Sink | None,
 ) -> Answer:
     host, headers = response.url.host or "", response.headers
     data = None
@@ -176,7 +183,10 @@ async def _read(
         if types is not None and response.content_type not in types:
             raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {response.content_type}, not a page")
         try:
-            data = await read_body(response, limits.most_bytes)
+            if sink is None:
+                data = await read_body(response, limits.most_bytes)
+            else:
+                await stream_body(response, limits.most_bytes, sink)
         except TooLong:
             most = format_size(limits.most_bytes)
             raise FetchError(ErrorCode.TOO_LARGE, f"{host} sent more than {most}") from None

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pknd.authoring.sources import ADDED_TO
 from pknd.capture.captured import Captured, ItemKind
-from pknd.store.records import get_row
+from pknd.store.records import NO_FEED_ENTRY, get_row
 from pknd.store.sources import Source, SourceFile
 
 
@@ -34,9 +34,8 @@ class KnownBookmarks:
 
     def _read(self, db: sqlite3.Connection) -> dict[str, Record]:
         rows = db.execute(
-            "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"
-            # Entries of feeds are bookmarks that the user did not make.
-            " AND item NOT IN (SELECT item FROM feed_entry) ORDER BY time",
+            "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"  # noqa: S608
+            f" AND {NO_FEED_ENTRY} ORDER BY time",
             (self._me, ItemKind.BOOKMARK.value),
         ).fetchall()
         held = (get_row(db, row) for (row,) in rows)

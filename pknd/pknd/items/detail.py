@@ -16,10 +16,12 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
+from pknd.authoring.bookmarks import is_feed_entry
 from pknd.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.items.cuttings import cuttings_of, origin_of
 from pknd.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
 from pknd.items.summaries import Holders, summary_of
+from pknd.store.feeds import enclosures_of
 from pknd.store.files import BlockFiles
 from pknd.store.originals import lost_original
 from pknd.store.records import Held, backlinks, versions
@@ -101,6 +103,8 @@ def detail_of(
         text_state=state,
         page_text=page_text(db, record),
         has_page=has_page(record),
+        from_feed=is_feed_entry(db, held),
+        enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=cuttings,
         cut_from=origin_of(db, item, view),
         lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,

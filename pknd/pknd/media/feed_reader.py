@@ -30,7 +30,7 @@ class FeedReader:
 
     def feeds_in(self, data: bytes) -> list[ListedFeed] | None:
         """Read an OPML file; None where it is none."""
-        answer = self._ask({"do": "list"}, data)
+        answer = self._ask({"do": "list"}, decode_page(data, None).encode("utf-8", "replace"))
         try:
             return unpacked_list(answer) if answer else None
         except ValueError:

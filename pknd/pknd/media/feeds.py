@@ -37,6 +37,8 @@ _FEED_BEGINS = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
 # What is in CDATA and comments is no tag; tags of broken feeds are not always closed.
 _TAG = re.compile(rb"<!\[CDATA\[.*?(?:\]\]>|\Z)|<!--.*?(?:-->|\Z)|<(/?)[A-Za-z][^>]*?(/?)>", re.DOTALL)
+_BARE_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d+|#x[0-9a-fA-F]+);)")
+_ENDS_READ = 2 * MOST_ENTRIES
 _MOST_DEPTH = 5_000
 _PLAYED = ("audio/", "video/")
 _MOST_TAGS, _MOST_FOUND = 32, 10
@@ -57,14 +59,16 @@ def read_feed(data: bytes, address: str, media_type: str) -> bytes:
 
 def read_list(data: bytes) -> bytes:
     """Read the feeds of an OPML file; what is wrong in it is left out."""
-    root = ElementTree.fromstring(data)  # noqa: S314 - this process has little memory, time and nothing to read
+    # Many readers write the & of titles and addresses as it is.
+    text = _BARE_AMPERSAND.sub("&amp;", data.decode().lstrip())
+    root = ElementTree.fromstring(text)  # noqa: S314 - this process has little memory, time and nothing to read
     found: dict[str, ListedFeed] = {}
     for outline, folders in _outlines(root, ()):
         url = (outline.get("xmlUrl") or outline.get("xmlurl") or "").strip()
         if url and url not in found and len(found) < MOST_LISTED_FEEDS:
             title = outline.get("title") or outline.get("text") or ""
             stated = (part.strip(" /") for part in (outline.get("category") or "").split(","))
-            tags = dict.fromkeys((*folders, *filter(None, stated)))
+            tags = dict.fromkeys(filter(None, ("/".join(folders), *stated)))
             found[url] = ListedFeed(url[:_ADDRESS_CHARS], _one_line(title), tuple(tags)[:_MOST_TAGS])
     return packed_list(list(found.values()))
 
@@ -85,6 +89,9 @@ def _outlines(
 def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if "html" in media_type and _FEED_BEGINS.search(data[:_HEAD_BYTES]) is None:
         return FeedFacts(False, feeds=tuple(_feeds_of_page(data, address)))
+    if len(entries_xml := data.split(b"</item>")) > 2 * _ENDS_READ:
+        # Thousands of entries would take too long, and the newest are at one end.
+        data = b"</item>".join(entries_xml[:_ENDS_READ] + entries_xml[-_ENDS_READ:])
     _check_depth(data)
     headers = {"content-location": address, "content-type": "application/xml; charset=utf-8"}
     read = feedparser.parse(io.BytesIO(data), response_headers=headers, sanitize_html=False)

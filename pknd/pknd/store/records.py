@@ -18,6 +18,11 @@ MOST_OF_SHORT = 4
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 OWNER = "owner"
 """The setting that holds the author whose home this is."""
+NO_FEED_ENTRY = (
+    "record.item NOT IN (SELECT item FROM feed_entry)"
+    " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
+)
+"""Entries of feeds are bookmarks that the user did not make. Without their feed their expiry tells."""
 VISIBLE = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
@@ -213,7 +218,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
             f" AND answer.author <> record.author AND {BY_NEAR.replace('record.', 'answer.')})"
         )
     if not wanted.feeds:
-        clauses.append("record.item NOT IN (SELECT item FROM feed_entry)")
+        clauses.append(NO_FEED_ENTRY)
     for tag in wanted.tags:
         # Tags nest by "/": a tag stands for all that are below it.
         folded = tag.casefold()

@@ -100,6 +100,23 @@ class FeedList:
     opml: str
 
 
+@dataclass(frozen=True, slots=True)
+class DownloadRequest:
+    """`item` is an entry of a feed; `number` counts its enclosures from 1."""
+
+    item: str
+    number: int = 1
+
+
+@dataclass(frozen=True, slots=True)
+class Download:
+    """The private item that an enclosure has become."""
+
+    item: str
+    title: str
+    size: int
+
+
 DEFAULT_ITEMS = 50
 MOST_ITEMS = 1_000
 

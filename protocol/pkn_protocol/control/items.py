@@ -194,7 +194,8 @@ class ItemDetail:
     `lost_original` says what has become of the own file that the content is read from, if it is not what it
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
     that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
-    at `url`. `page_text` is its readable text, on the machine that fetched it.
+    at `url`. `page_text` is its readable text, on the machine that fetched it. `from_feed`: it is an entry of
+    a feed, with so many `enclosures` to download.
     """
 
     id: str
@@ -247,6 +248,8 @@ class ItemDetail:
     cut_from: Cutting | None = None
     has_page: bool = False
     page_text: str | None = None
+    from_feed: bool = False
+    enclosures: int = 0
 
 
 @dataclass(frozen=True, slots=True)

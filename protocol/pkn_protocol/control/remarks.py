@@ -42,7 +42,7 @@ class ShareRequest:
 @dataclass(frozen=True, slots=True)
 class Remark:
     """The record that was written: `kind` is comment, rating, tagging, share, or retraction where something
-    was taken back. `item` is the item's id and `title` its title.
+    was taken back. A shared entry of a feed gives a bookmark. `item` is the item's id and `title` its title.
 
     `readers` is how many people can read it, null for public. `unchanged`: nothing was written, since the
     item has this rating or these tags already.

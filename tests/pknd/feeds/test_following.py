@@ -11,15 +11,24 @@ import pytest
 
 from pkn_cli.client import ControlClient
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.feeds import AddFeedRequest, Feed, RefreshedFeeds, RefreshFeedsRequest
+from pkn_protocol.control.feeds import (
+    AddFeedRequest,
+    Download,
+    DownloadRequest,
+    Feed,
+    RefreshedFeeds,
+    RefreshFeedsRequest,
+)
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
-from pkn_protocol.control.remarks import TagRequest
+from pkn_protocol.control.remarks import ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.daemon import Daemon
 from pknd.errors import DomainError
 from pknd.store.removal import remove_expired
 from tests.e2e.inside import Inside, until_so
+from tests.pknd.authoring.test_pages import friends, seen
+from tests.pknd.authoring.test_web_pages import finds
 from tests.pknd.feeds.texts import entry, rss
 from tests.pknd.http_client.site import Site, redirect, serving, told
 
@@ -75,9 +84,9 @@ async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Sit
         listed = await daemon.items.listed(ListFilter(mine=True))
         assert [one.id for one in listed.items] == [mine.id]
 
-        # A bookmark of an entry's address is an item of its own, for the usual people.
+        # A bookmark of an entry's address is an item of its own.
         bookmark = await daemon.items.publish(PublishRequest(url=site.url("/e/1")))
-        assert bookmark.audience == "trusted"
+        assert bookmark.item == bookmark.id and not bookmark.unchanged
 
         # An entry that was taken back does not come again.
         await daemon.items.retract(line.item.item)
@@ -227,3 +236,68 @@ async def test_what_is_no_feed_is_refused_with_the_reason(tmp_path: Path, site: 
                 await daemon.feeds.add(AddFeedRequest(site.url(path)))
             assert raised.value.code == code
         assert not (await daemon.feeds.feeds()).feeds
+
+
+async def test_a_shared_entry_is_a_bookmark_without_the_text(tmp_path: Path, site: Site) -> None:
+    text = f'<p><a href="https://wind.example/?token=hush">Far</a> {"out at sea " * 60} a petrel</p>'
+    site.answers["/rss"] = served(entry(1, text).replace("/e/1", "https://wind.example/1"), entry(2))
+    async with friends(tmp_path) as (ann, ben):
+        await ann.feeds.add(AddFeedRequest(site.url("/rss")))
+        found = await entries_of(ann)
+        shared = await ann.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))
+        await finds(ben, "petrel", "Entry 1")
+        shown = await seen(ben, shared.id)
+        assert shown.text == "Look" and "Far out" in shown.excerpt and "hush" not in shown.excerpt
+        assert (await ann.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))).unchanged
+        with pytest.raises(DomainError, match="private network"):
+            await ann.remarks.share(found["Entry 2"].item, ShareRequest("trusted"))
+        await ann.feeds.remove("1", entries=False)
+        assert [one.id for one in (await ann.items.listed(ListFilter(mine=True))).items] == [shared.id]
+
+
+async def test_a_recording_comes_when_it_is_wanted(tmp_path: Path, site: Site) -> None:
+    sound = b"ID3\x03" + bytes(range(256)) * 9000
+    # Without ids, and with the home page as the address of each episode.
+    episodes = [
+        entry(n, guid="", more=f'<enclosure url="{site.url(f"/{n}.mp3")}" type="audio/mpeg"/>').replace(
+            f"/e/{n}", "/"
+        )
+        for n in (1, 2)
+    ]
+    whole = told(sound, kind="audio/mpeg")
+    site.answers = {"/rss": served(*episodes), "/1.mp3": whole, "/2.mp3": whole[:-10]}
+    async with Inside("Ann", tmp_path).running() as daemon:
+        await daemon.feeds.add(AddFeedRequest(site.url("/rss")))
+        found = await entries_of(daemon)
+
+        async def downloaded(title: str) -> object:
+            return [step async for step in daemon.feeds.download(DownloadRequest(found[title].item))][-1]
+
+        assert len(site.requests) == 1
+        done = await downloaded("Entry 1")
+        assert isinstance(done, Download) and done == await downloaded("Entry 1") and len(site.requests) == 2
+        with pytest.raises(DomainError, match="broke off"):
+            await downloaded("Entry 2")
+        content = await daemon.items.payload(done.item, timeout_s=5)
+        assert b"".join([part async for part in content.chunks]) == sound
+        assert (content.media_type, (await seen(daemon, done.item)).audience) == ("audio/mpeg", "private")
+    assert not (tmp_path / "ann" / "download").exists()
+
+
+async def test_quiet_moved_and_busy_feeds(tmp_path: Path, site: Site) -> None:
+    site.answers = {"/a": redirect("/cdn"), "/cdn": served(entry(1), title="A"), "/b": served(title="B")}
+    ann = Inside("Ann", tmp_path)
+    async with ann.running() as daemon:
+        for path in ("/a", "/b"):
+            assert (await daemon.feeds.add(AddFeedRequest(site.url(path)))).added[0].url == site.url(path)
+        ann.offset = 80 * DAY_MS
+        assert (await refreshed(daemon, "1")).changed == 1 and "If-None-Match" not in site.requests[-1]
+
+        site.answers["/b"] = redirect("/a", "301 Moved Permanently")
+        await refreshed(daemon, "2")
+        assert all((one.next or 0) > ann.now() for one in (await daemon.feeds.feeds()).feeds)
+
+        site.answers["/a"] = told(b"", "Retry-After: 600", status="429 Too Many Requests")
+        site.requests.clear()
+        await refreshed(daemon)
+        assert len(site.requests) == 1

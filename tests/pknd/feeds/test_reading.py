@@ -95,7 +95,7 @@ def test_hostile_feeds_end_soon(reader: FeedReader) -> None:
     bomb = b'<!DOCTYPE r [<!ENTITY l0 "lol">' + levels + b"]><rss version='2.0'><channel><title>&l11;</title>"
     found = reader.feed(bomb + b"</channel></rss>", ADDRESS, "text/xml")
     assert found is None or len(found.title) < 1_000
-    assert reader.feeds_in(bomb.replace(b"rss", b"opml") + b"</channel></opml>") is None
+    assert reader.feeds_in(bomb.replace(b"rss", b"opml") + b"</channel></opml>") == []
     assert time.monotonic() - began < 10
     # The process still reads.
     assert read(reader, rss(entry(1))).is_feed
@@ -105,10 +105,17 @@ def test_folders_of_a_list_are_tags(reader: FeedReader) -> None:
     text = (
         '<opml version="1.0"><body><outline text="News"><outline text="Sea">'
         '<outline text="A" xmlUrl="http://a/f"/></outline></outline>'
-        '<outline title="B" xmlUrl="http://b/f" category="/wind"/><outline text="note"/></body></opml>'
+        '<outline title="B" xmlUrl="http://b/f?a&b" category="/wind"/><outline text="note"/></body></opml>'
     )
     assert reader.feeds_in(text.encode()) == [
-        ListedFeed("http://a/f", "A", ("News", "Sea")),
-        ListedFeed("http://b/f", "B", ("wind",)),
+        ListedFeed("http://a/f", "A", ("News/Sea",)),
+        ListedFeed("http://b/f?a&b", "B", ("wind",)),
     ]
     assert reader.feeds_in(b"no list") is None
+
+
+def test_a_podcast_of_many_years_is_read_in_either_order(reader: FeedReader) -> None:
+    entries = [entry(number) for number in range(3000)]
+    for ordered in (entries, entries[::-1]):
+        facts = reader.feed(rss(*ordered), "http://wind.example/", "text/xml")
+        assert facts is not None and facts.entries[0].title == "Entry 2999"
