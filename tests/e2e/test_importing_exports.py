@@ -84,7 +84,7 @@ def test_a_newer_export_changes_what_has_changed(ann: Node, tmp_path: Path) -> N
 
 def test_a_bookmark_is_one_item_for_all_programs(ann: Node, tmp_path: Path) -> None:
     url = "https://example.org/salt"
-    mine = ann.pkn("publish", url, "--tag", "mine")["id"]
+    mine = ann.pkn("publish", url, "--offline", "--tag", "mine")["id"]
     ann.pkn("edit", mine, "-", text="My words")
     (tmp_path / "pocket.csv").write_text(made.POCKET_CSV)
     chrome = made.CHROME.replace("https://example.org/last", url).replace("Last", "Salt")

@@ -74,6 +74,9 @@ class ReaderPool:
             connection = open_reader(self._path)
             self._local.connection = connection
             self._connections.append(connection)
+        if connection.in_transaction:
+            # A read within a read has the same snapshot.
+            return work(connection)
         connection.execute("BEGIN")
         try:
             return work(connection)
