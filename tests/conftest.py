@@ -50,8 +50,18 @@ def _lacks(what: str) -> str | None:
     if what == "namespaces":
         if os.geteuid() != 0 or not shutil.which("ip"):
             return "network namespaces need root and iproute2"
-        probe = subprocess.run(["ip", "netns", "list"], capture_output=True, check=False)
+        probe = subprocess.run(["unshare", "--net", "ip", "netns", "list"], capture_output=True, check=False)
         return None if probe.returncode == 0 else "network namespaces do not work here"
+    if what == "routers":
+        if reason := _lacks("namespaces") or (None if shutil.which("nft") else "nftables is not installed"):
+            return reason
+        probe = subprocess.run(
+            ["unshare", "--net", "nft", "list", "tables"], capture_output=True, check=False
+        )
+        return None if probe.returncode == 0 else "nftables does not work here"
+    if what == "delay":
+        found = shutil.which("vde_switch") and shutil.which("wirefilter") and Path("/dev/net/tun").exists()
+        return None if found else "a delay needs vde-switch, vde-wirefilter and tap devices"
     if what == "avahi":
         programs = ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare")
         missing = [name for name in programs if shutil.which(name) is None]

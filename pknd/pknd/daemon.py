@@ -42,6 +42,7 @@ from pknd.importing.import_files import Importer
 from pknd.invitations.accepting import Joins
 from pknd.invitations.addresses import own_addresses
 from pknd.invitations.admission import Host, PersonAdmission
+from pknd.invitations.introducers import Introducers
 from pknd.invitations.joining import Joining, PersonAcceptance
 from pknd.invitations.service import InvitationDesk
 from pknd.items.media import Media
@@ -73,6 +74,9 @@ from pknd.people.recovery import Recovery
 from pknd.people.recovery_writer import RecoveryWriter
 from pknd.people.service import People
 from pknd.port_mapping.mapper import PortMapper
+from pknd.reach.holding import Holding
+from pknd.reach.report import ReachReport
+from pknd.reach.service import Reach
 from pknd.retention import Retention
 from pknd.search.discovering import Discovering
 from pknd.search.reading import TextReader
@@ -150,6 +154,7 @@ class Daemon:
             await self.browser.stop()
             await self.discovery.stop()
             await self.network.stop()
+            await self.reach.stop()
             self.sync.close()
             await asyncio.to_thread(self.index_media.close)
             await asyncio.to_thread(self.media.close)
@@ -193,7 +198,21 @@ class Daemon:
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=os.urandom, found=dialer.seen, gone=dialer.gone
         )
-        self.directory = PeerDirectory(env, config, people, sync, network, dialer, self.discovery)
+        self.reach = reach = Reach(
+            env, config, people, network, dialer, self.port_mapper, chance=random.random
+        )
+        self.directory = PeerDirectory(
+            env,
+            config,
+            people,
+            sync,
+            network,
+            dialer,
+            self.discovery,
+            reachability=ReachReport(config, people, network, reach, self.port_mapper),
+            meeting_problem=reach.meetings.problem,
+        )
+        self.introducers = Introducers(network, reach, self.directory.reached)
         self.retention = Retention(env, people, online=network.authors, max_disk=max_disk)
         self.sketches = SketchCheck(env, found_out=people.refresh)
         self.fetcher = fetcher = Fetcher(
@@ -204,6 +223,7 @@ class Daemon:
             self.sketches.content_came,
             catching_up=lambda: sync.progress().known > 0,
         )
+        self.holding = Holding(env, config, people, network, fetcher, self.retention)
         self.media = Media(env.store, MediaReader())
         # Reading a long PDF for the index takes seconds, for which no other file has to wait.
         self.index_media = MediaReader()
@@ -224,7 +244,7 @@ class Daemon:
         self.shared = SharedItems(env, people)
         self.host = Host(env, people, {Kind.PERSON: PersonAdmission(people)})
         ways = {Kind.PERSON: PersonAcceptance(people)}
-        self.joining = Joining(env, people, network, ways, reached=self.directory.reached)
+        self.joining = Joining(env, people, network, self.introducers, ways, reached=self.directory.reached)
         sync.on_arrival(self._arrived)
         responder = Responder(env, people, network, sync, fetcher.withheld)
         return PeerHandlers(
@@ -242,6 +262,8 @@ class Daemon:
             self.shared,
             self.host,
             self.joining,
+            reach,
+            self.holding,
             late_writes,
             self._stop,
         )
@@ -249,7 +271,13 @@ class Daemon:
     def _loops(self) -> dict[str, Callable[[], Awaitable[None]]]:
         """Collect the loops that run as long as the daemon does, by their names in the log."""
         local_network = LocalNetwork(
-            self._config, self.network, self.discovery, self.dialer, self.joining, self.port_mapper
+            self._config,
+            self.network,
+            self.discovery,
+            self.dialer,
+            self.joining,
+            self.port_mapper,
+            self.reach,
         )
         upkeep = Upkeep(self._env, self.people, self.recovery, self.retention, self.dialer, self.candidates)
         loops: dict[str, Callable[[], Awaitable[None]]] = {
@@ -263,6 +291,8 @@ class Daemon:
             "feeds": self.refresher.run,
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
+            "reach": self.reach.run,
+            "hold": self.holding.run,
             "join": self.joining.run,
             "watch": local_network.watch,
             "maintain": upkeep.run,
@@ -321,7 +351,7 @@ class Daemon:
         importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config, kept_up)
         self.invitations = desk = InvitationDesk(
-            env, people, lambda: own_addresses(config.config.listen.host, network.port)
+            env, people, lambda: own_addresses(config.config.listen.host, network.port), self.introducers
         )
         self.joins = joins = Joins(env, people, self.joining)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync)
@@ -382,6 +412,7 @@ class Daemon:
         if await self.recovery.arrived(taken.added):
             await self._people_changed()
         self.fetcher.look_for_work()
+        self.holding.look_for_work()
         self.remark_relay.look_for_work()
 
     async def _people_changed(self) -> None:
@@ -393,6 +424,8 @@ class Daemon:
         self.dialer.people_changed(self.people.view.neighbours)
         self.fetcher.look_for_work()
         self.remark_relay.look_for_work()
+        self.holding.look_for_work()
+        await self.reach.consent_changed()
         # Somebody may have joined by an invitation.
         self.gatherer.wake_followers()
 
@@ -400,6 +433,8 @@ class Daemon:
         """Pass on that a setting has changed."""
         self.backups.changed()
         self.port_mapper.look_again()
+        self.holding.look_for_work()
+        await self.reach.consent_changed()
         if config.name is not None:
             await self.identity.rename(config.name)
             await self.people.refresh()

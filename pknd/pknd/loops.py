@@ -22,6 +22,7 @@ from pknd.peers.network_watch import NetworkWatch
 from pknd.people.recovery import Recovery
 from pknd.people.service import People
 from pknd.port_mapping.mapper import PortMapper
+from pknd.reach.service import Reach
 from pknd.retention import Retention
 
 PAUSE_SECONDS = 5.0
@@ -77,6 +78,7 @@ class LocalNetwork:
     dialer: Dialer
     joining: Joining
     port_mapper: PortMapper
+    reach: Reach
 
     async def announce(self) -> None:
         """Announce this device by mDNS, and look for others."""
@@ -101,6 +103,7 @@ class LocalNetwork:
             await self.discovery.restart(self.config.config.listen.host, self.network.port)
         self.dialer.retry_all()
         self.joining.retry_all()
+        await self.reach.network_changed()
 
 
 @dataclass(frozen=True, slots=True)

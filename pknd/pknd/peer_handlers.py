@@ -24,6 +24,8 @@ from pknd.peers.dialer import Dialer
 from pknd.peers.known_devices import NeighbourCandidates
 from pknd.peers.service import PeerDirectory
 from pknd.people.service import People
+from pknd.reach.holding import Holding
+from pknd.reach.service import Reach
 from pknd.search.responder import Responder
 from pknd.search.shared_items import SharedItems
 from pknd.store.people import device_block
@@ -48,6 +50,8 @@ class PeerHandlers:
     shared: SharedItems
     host: Host
     joining: Joining
+    reach: Reach
+    holding: Holding
     late_writes: LateWrites
     stop: asyncio.Event
 
@@ -70,13 +74,18 @@ class PeerHandlers:
     async def serve(self, link: Link) -> None:
         self.candidates.met(link.peer.device, link.peer.author)
         self.dialer.met(link.peer.device)
+        self.reach.met(link)
         await self.directory.remember(link)
+        self.holding.look_for_work(retry=self.is_near(link.peer.author))
         self.fetcher.look_for_work()
         self.late_writes.begin(self.shared.met(link))
         self.joining.met(link)
         await self.sync.serve(link)
 
     async def message(self, link: Link, message: m.Message) -> None:
+        if isinstance(message, m.Seek | m.Present):
+            self.reach.receive(link, message)
+            return
         if isinstance(message, m.Compare):
             self.clocks.compared(link.peer.device, message.at)
         await self.sync.receive(link, message)
@@ -94,6 +103,8 @@ class PeerHandlers:
                 yield await self.blocks.which(link, message)
             case m.Join():
                 yield await self.host.answer(link.peer, message)
+            case m.Introduce() | m.Meet() | m.Relay() | m.Come():
+                yield await self.reach.answer(link, message)
             case _:
                 yield m.Unsupported(type(message).__name__.lower())
 
@@ -107,6 +118,7 @@ class PeerHandlers:
     def ended(self, link: Link) -> None:
         refused = link.ended is not None and is_refusal(link.ended.code)
         self.dialer.lost(link.peer.device, refused=refused)
+        self.reach.ended(link)
         self.clocks.gone(link.peer.device)
         if not self.stop.is_set():
             self.late_writes.begin(self.directory.note_end(link))

@@ -83,4 +83,5 @@ class StatusReport:
             damaged=self._env.store.is_damaged,
             recovered=await self._recovery.recovered(),
             backup=await self._backups.state(),
+            reach=self._directory.reachability(),
         )

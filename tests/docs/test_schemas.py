@@ -57,10 +57,13 @@ def check_record(written: bytes) -> None:
 
 
 def written(message: m.Message) -> bytes:
-    request = 3 if isinstance(message, m.Ping | m.Fetch | m.Have | m.Ask | m.Join) else None
+    requests = (m.Ping, m.Fetch, m.Have, m.Ask, m.Join, m.Introduce, m.Meet, m.Relay, m.Come)
+    request = 3 if isinstance(message, requests) else None
     reply = (
         3
-        if isinstance(message, m.Pong | m.Records | m.Holds | m.Answers | m.Unsupported | m.Joined)
+        if isinstance(
+            message, m.Pong | m.Records | m.Holds | m.Answers | m.Unsupported | m.Joined | m.Arranged
+        )
         else None
     )
     return encode_message(m.Envelope(message, request, reply))

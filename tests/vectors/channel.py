@@ -63,7 +63,7 @@ def plain(value: object) -> Any:
             return value.hex()
         case tuple():
             return [plain(part) for part in value]
-        case bool() | None:
+        case bool() | str() | None:
             return value
         case int():
             return int(value)

@@ -26,6 +26,7 @@ TRANSCRIPT = sha256(b"transcript").digest()
 EXPIRES = 29_400_000 * MINUTE_MS
 PLAIN = Invitation(Kind.PERSON, hash_key(AUTHOR), SECRET, EXPIRES, ())
 HOME = (Address("192.168.1.20", 7867), Address("2001:db8::20", 7867))
+FRIENDS = (Address("203.0.113.10", 7867), Address("helper.example.org", 443))
 
 
 def files() -> Json:
@@ -34,6 +35,7 @@ def files() -> Json:
         ("without an address", PLAIN),
         ("at home", replace(PLAIN, addresses=HOME)),
         ("with a port and a host name", long),
+        ("with two introducers", replace(PLAIN, addresses=HOME[:1], introducers=FRIENDS)),
         ("of another machine", replace(PLAIN, kind=Kind.DEVICE, addresses=HOME[:1])),
     )
     text = write_invitation(long)
@@ -67,6 +69,7 @@ def plain(invitation: Invitation) -> Json:
         "secret": invitation.secret.hex(),
         "expires": invitation.expires,
         "addresses": [[address.host, address.port] for address in invitation.addresses],
+        "introducers": [[address.host, address.port] for address in invitation.introducers],
     }
 
 
@@ -81,7 +84,7 @@ def _changed(place: int, value: int) -> str:
 
 
 def _with_entry() -> str:
-    entry = b"\x83new"
+    entry = b"\xc3new"
     body = bytearray(encode_invitation(PLAIN)[:-2] + entry)
     body[1] += len(entry)
     return _sealed(bytes(body))

@@ -64,8 +64,8 @@ def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, .
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
-    It has the addresses of this machine. If it is behind a router, forward a port to it, and name the outer
-    address with --address. Undo: pkn invite remove.
+    It has the addresses of this machine, and of up to two friends who can pass the guest on from the
+    internet. Undo: pkn invite remove.
     """
     request = InviteRequest(minutes, name, addresses)
     reply = app.client.ask("POST", path_of("invitations"), body=to_json(request))

@@ -10,6 +10,7 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, fetched, moment, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import standing
+from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.reading import read
@@ -33,6 +34,8 @@ _ANNOUNCED = {
 def peers(app: App, device: str | None) -> None:
     """List the peers that your daemon knows.
 
+    The state says whether a connection is direct, or through which friend it goes.
+
     If there are none, the command shows where your daemon listens, whether announcements work on this
     network, and what to try.
     """
@@ -52,6 +55,7 @@ def _print_all(app: App, known: Peers) -> None:
             [
                 ("listens on", harmless(", ".join(known.listen)) or "no address"),
                 ("announcement", _ANNOUNCED[known.announcement]),
+                *reach_fields(known.reach),
                 (
                     "try",
                     harmless(known.hint)
@@ -78,6 +82,9 @@ def _print_all(app: App, known: Peers) -> None:
         flexible=1,
         spare=(7, 5, 6, 2),
     )
+    if known.reach is not None:
+        advice = f"; {known.reach.advice}" if known.reach.advice else ""
+        app.advise(harmless(f"From the internet: {known.reach.summary}{advice}"))
 
 
 def print_peer(peer: Peer) -> None:
@@ -105,7 +112,7 @@ def print_peer(peer: Peer) -> None:
 
 def _state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
-        return "online"
+        return f"online, {way_to(peer)}" if peer.way else "online"
     return "offline" if peer.last_seen is None else f"seen {ago(peer.last_seen)}"
 
 

@@ -7,6 +7,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
 from pkn_cli.reading import read
 from pkn_cli.reminders import is_due
@@ -40,6 +41,7 @@ def status(app: App) -> None:
             ("pknd", f"{harmless(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
             ("starts", _starts(app)),
             ("listens on", harmless(", ".join(about.listen))),
+            *reach_fields(about.reach),
             ("peers", f"{about.peers_online} online"),
             ("fetching", fetched(about.fetching)),
             (

@@ -114,7 +114,7 @@ class BulkClient:
     ) -> bool:
         transfer = _Transfer(source, cid, into, most_bytes, alive, self._context, self._idle, self._limits)
         at_once = self._limits.bulk_from_close if is_close else self._limits.bulk_at_once
-        return await self._lanes.run(source, transfer, at_once=at_once)
+        return await self._lanes.run(source, transfer, at_once=1 if source.is_relayed else at_once)
 
 
 class _Transfer:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import os
 import socket
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from hashlib import sha256
 from typing import Any
 
 import aiohttp
+from aiohttp.client_proto import ResponseHandler
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
@@ -56,6 +58,44 @@ class _WebSocket(aiohttp.ClientWebSocketResponse):
         self.time_ms = _time_ms(response.headers.get("Date", ""))
 
 
+class _Connector(aiohttp.TCPConnector):
+    """Connector that also takes sockets which are connected already, each under a made-up host name."""
+
+    def __init__(self, context: ssl.SSLContext) -> None:
+        super().__init__(limit=0, use_dns_cache=False)
+        self._tls = context
+        self._numbers = itertools.count()
+        self._given: dict[str | None, list[socket.socket]] = {}
+
+    @contextlib.contextmanager
+    def named(self, connection: socket.socket) -> Iterator[str]:
+        name = f"{next(self._numbers)}.invalid"
+        self._given[name] = [connection]
+        try:
+            yield name
+        finally:
+            for unused in self._given.pop(name):
+                unused.close()
+
+    async def _create_connection(
+        self,
+        req: aiohttp.ClientRequest,
+        traces: Any,
+        timeout: aiohttp.ClientTimeout,  # noqa: ASYNC109
+    ) -> ResponseHandler:
+        given = self._given.get(req.url.host)
+        if given is None:
+            return await super()._create_connection(req, traces, timeout)
+        if not given:
+            # The library tries again when a connection ends without an answer.
+            raise ConnectionResetError
+        loop = asyncio.get_running_loop()
+        _, protocol = await loop.create_connection(
+            lambda: ResponseHandler(loop), sock=given.pop(), ssl=self._tls, server_hostname=""
+        )
+        return protocol
+
+
 class DialClient:
     """Opens WebSockets to other daemons. Until the key in its certificate is known, nothing is sent to one
     but the request for the WebSocket."""
@@ -64,8 +104,9 @@ class DialClient:
         self._limits = limits
         self._random_bytes = random_bytes
         self._context = client_context()
+        self._connector = _Connector(self._context)
         self._http = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=0, use_dns_cache=False),
+            connector=self._connector,
             cookie_jar=aiohttp.DummyCookieJar(),
             trust_env=False,
             skip_auto_headers=("User-Agent",),
@@ -86,16 +127,17 @@ class DialClient:
         expected: DeviceId | None,
         known: Callable[[DeviceId], Awaitable[bytes | None]],
         check: Callable[[PeerAuthenticated], None],
+        over: socket.socket | None = None,
     ) -> Dialled:
         """Connect and authenticate; `known` gives the `device` record of a device if it is held, and is not
         waited for: what it has not given when the proof is made, the listener sends. `check` may refuse the
-        peer with a ChannelError.
+        peer with a ChannelError. `over` is a connection to use in place of a new one.
 
         Raises:
             ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
                 answers, or nobody who speaks this protocol.
         """
-        websocket = await self._open(host, port)
+        websocket = await (self._open(host, port) if over is None else self._open_over(over, port))
         frames = FrameSocket(websocket, lambda: _abort(websocket), close_seconds=self._limits.close_seconds)
         try:
             certificate = _certificate(websocket)
@@ -123,6 +165,13 @@ class DialClient:
             raise
         time_ms = websocket.time_ms if isinstance(websocket, _WebSocket) else None
         return Dialled(frames, peer, _address(websocket) or host, time_ms)
+
+    async def _open_over(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
+        with self._connector.named(connection) as name:
+            try:
+                return await self._open(name, port)
+            except ConnectionError as error:
+                raise ConnectionError("the connection ended before the handshake") from error
 
     async def _open(self, host: str, port: int) -> aiohttp.ClientWebSocketResponse:
         address = f"[{host}]" if ":" in host else host

@@ -20,6 +20,8 @@ class Limits:
     short enough that idle connections cannot hold all places."""
     dial_seconds: float = 10.0
     """Connecting and TLS, before the handshake: three retransmissions of a lost SYN."""
+    ticket_seconds: float = 10.0
+    """For the holder of a ticket to connect with it."""
     unfinished: int = 32
     """Connections whose handshake is not finished, together."""
     unfinished_per_network: int = 16

@@ -23,6 +23,7 @@ from pknd.channel.mailbox import Mailbox
 from pknd.channel.peer_link import LinkClosed
 from pknd.channel.receiving import Receiving
 from pknd.channel.requests import OwnRequests, PeerRequests
+from pknd.channel.route import Route, Way
 
 ServeHandler: TypeAlias = Callable[["Link"], Coroutine[None, None, None]]
 RequestHandler: TypeAlias = Callable[["Link", m.Message], AsyncIterator[m.Message]]
@@ -34,7 +35,7 @@ _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Between the first pings: both sides have most to do just after they met, and are slow to answer then."""
 _RTT_SAMPLES = 4
 """The least of so many round trips is what the way takes; the others waited for a busy machine."""
-_REQUESTS = (m.Ping, m.Fetch, m.Have, m.Ask, m.Join)
+_REQUESTS = (m.Ping, m.Fetch, m.Have, m.Ask, m.Join, m.Introduce, m.Meet, m.Relay, m.Come)
 VIOLATIONS = frozenset(
     {
         CloseCode.BAD_MESSAGE,
@@ -85,6 +86,7 @@ class Link:
         outbound: bool,
         remote: tuple[str, int],
         address: str,
+        route: Route,
         own_token: bytes,
         fetch: FetchBlock,
         receive: ReceiveBlock,
@@ -96,6 +98,7 @@ class Link:
         self.outbound = outbound
         self.remote = remote
         self.address = address
+        self.route = route
         self.own_token = own_token
         self.since = clock()
         self.rtt_ms: float | None = None
@@ -127,6 +130,10 @@ class Link:
     def closed(self) -> bool:
         """Whether the connection is over, or about to be."""
         return self._over.is_set() or self._closing.done()
+
+    @property
+    def is_relayed(self) -> bool:
+        return self.route.way is Way.RELAYED
 
     @property
     def is_close(self) -> bool:

@@ -19,6 +19,8 @@ from pkn_protocol.control.status import LogLevel
 from pknd import log
 from pknd.channel.budgets import ArrivalBudgets
 from pknd.channel.limits import Limits
+from pknd.channel.route import DIALLED, Route
+from pknd.channel.tickets import Tickets, read_ticket
 
 CHANNEL_PATH = "/v1/channel"
 BLOCKS_PATH = "/v1/blocks/"
@@ -27,14 +29,18 @@ _KEEP_ALIVE_SECONDS = 60.0
 _MOST_LINE_BYTES = 4096
 _MOST_HEADERS = 64
 _STOP_SECONDS = 0.3
+_LEAST_SECONDS = 0.001
 
 
 class Guest:
     """A connection from its arrival on. Until `settle` it counts as unfinished and has a deadline."""
 
-    def __init__(self, address: str, port: int, deadline: float, on_settled: Callable[[Guest], None]) -> None:
+    def __init__(
+        self, address: str, port: int, route: Route, deadline: float, on_settled: Callable[[Guest], None]
+    ) -> None:
         self.address = address
         self.port = port
+        self.route = route
         self.deadline = deadline
         self.settled = False
         self.transport: asyncio.Transport | None = None
@@ -55,7 +61,7 @@ class Guest:
         log.event("channel.refused", level, address=self.address, port=self.port, reason=reason)
 
 
-Route = Callable[[web.BaseRequest, Guest], Awaitable[web.StreamResponse]]
+Answer = Callable[[web.BaseRequest, Guest], Awaitable[web.StreamResponse]]
 
 
 class Listener:
@@ -65,14 +71,16 @@ class Listener:
         self,
         context: ssl.SSLContext,
         *,
-        on_channel: Route,
-        on_block: Route,
+        on_channel: Answer,
+        on_block: Answer,
+        tickets: Tickets,
         clock: Callable[[], float],
         limits: Limits,
     ) -> None:
         self._context = context
         self._on_channel = on_channel
         self._on_block = on_block
+        self._tickets = tickets
         self._clock = clock
         self._limits = limits
         self._arrivals = ArrivalBudgets(limits)
@@ -96,7 +104,14 @@ class Listener:
             max_headers=_MOST_HEADERS,
         )
         for listening in sockets:
-            self._servers.append(await loop.create_server(lambda: _Doorway(self), sock=listening))
+            self._servers.append(await loop.create_server(lambda: _Doorway(self, DIALLED), sock=listening))
+
+    async def adopt(self, connection: socket.socket, route: Route) -> None:
+        """Treat a connection that was opened in another way like an accepted one."""
+        if not self._servers:
+            connection.close()
+            return
+        await asyncio.get_running_loop().connect_accepted_socket(lambda: _Doorway(self, route), connection)
 
     def stop_listening(self) -> None:
         """Let nobody in any more."""
@@ -120,7 +135,7 @@ class Listener:
                 guest.abort()
             await asyncio.sleep(0)
 
-    def arrived(self, transport: asyncio.Transport) -> None:
+    def arrived(self, transport: asyncio.Transport, route: Route) -> None:
         """A connection was accepted; nothing was read from it yet."""
         peer = transport.get_extra_info("peername") or ("unknown", 0)
         address = str(peer[0]).removeprefix("::ffff:")
@@ -131,7 +146,9 @@ class Listener:
             return
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._limits.handshake_seconds
-        guest = Guest(address, int(peer[1]), deadline, lambda guest: self._arrivals.leave(guest.address))
+        guest = Guest(
+            address, int(peer[1]), route, deadline, lambda guest: self._arrivals.leave(guest.address)
+        )
         task = loop.create_task(self._secure(transport, guest))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -145,12 +162,14 @@ class Listener:
         loop = asyncio.get_running_loop()
         transport: asyncio.Transport | None = None
         try:
+            if await self._took_ticket(raw, guest):
+                return
             transport = await loop.start_tls(
                 raw,
                 handler,
                 self._context,
                 server_side=True,
-                ssl_handshake_timeout=self._limits.handshake_seconds,
+                ssl_handshake_timeout=max(guest.deadline - loop.time(), _LEAST_SECONDS),
                 ssl_shutdown_timeout=self._limits.close_seconds,
             )
         except (OSError, EOFError) as error:
@@ -165,6 +184,15 @@ class Listener:
         self._guests[handler] = guest
         handler.connection_made(transport)
         loop.call_at(guest.deadline, self._late, guest)
+
+    async def _took_ticket(self, raw: asyncio.Transport, guest: Guest) -> bool:
+        """Hand on or refuse a connection that begins with a ticket. Return False for all others."""
+        with raw.get_extra_info("socket").dup() as connection:
+            async with asyncio.timeout_at(guest.deadline):
+                shown = await read_ticket(connection)
+            if shown is not None and not self._tickets.redeem(shown, connection):
+                guest.refused("no valid ticket")
+        return shown is not None
 
     def _late(self, guest: Guest) -> None:
         # A channel's handshake has the same deadline and says why it ends; it is given time for that.
@@ -216,7 +244,7 @@ def _ending(status: int) -> web.Response:
 def _tls_reason(error: Exception) -> str:
     if isinstance(error, ssl.SSLError):
         return f"no TLS 1.3: {(error.reason or str(error)).lower().replace('_', ' ')}"
-    if isinstance(error, ConnectionAbortedError):
+    if isinstance(error, ConnectionAbortedError | TimeoutError):
         return "TLS was not set up in time"
     return "it went away before TLS was set up"
 
@@ -224,13 +252,14 @@ def _tls_reason(error: Exception) -> str:
 class _Doorway(asyncio.Protocol):
     """Hands an accepted connection on, before anything is read."""
 
-    def __init__(self, listener: Listener) -> None:
+    def __init__(self, listener: Listener, route: Route) -> None:
+        self._route = route
         self._listener = listener
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         accepted = cast(asyncio.Transport, transport)
         accepted.pause_reading()
-        self._listener.arrived(accepted)
+        self._listener.arrived(accepted, self._route)
 
 
 class _Http(web.Server):

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator, Callable
+from concurrent.futures import Future
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Protocol
 
 from aiohttp import web
@@ -19,6 +22,7 @@ from pkn_protocol.channel.handshake import (
     ServerHandshake,
 )
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pknd import log
@@ -37,6 +41,8 @@ from pknd.channel.ports import PortInUse as PortInUse
 from pknd.channel.ports import listening_sockets
 from pknd.channel.receiving import Receiving
 from pknd.channel.registry import Registry
+from pknd.channel.route import DIALLED, Route, Way
+from pknd.channel.tickets import Tickets
 from pknd.channel.tls import make_certificate, server_context
 from pknd.config.settings import Listen
 
@@ -120,10 +126,14 @@ class Network:
             self._limits,
             clock,
         )
+        self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
+        self.open_socket: Callable[[Link], asyncio.Task[socket.socket]] | None = None
+        """Opens a connection for blocks to a peer that may be behind a router."""
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
             on_channel=self._accept,
             on_block=self._blocks.answer,
+            tickets=self.tickets,
             clock=clock,
             limits=self._limits,
         )
@@ -180,6 +190,22 @@ class Network:
         Raises:
             ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
         """
+        return await self._dial(host, port, expected, DIALLED, None)
+
+    async def dial_over(self, connection: socket.socket, route: Route) -> Link:
+        """Do as `dial` over a connected socket, which belongs to the network from now on."""
+        with connection:
+            host, port = connection.getpeername()[:2]
+            expected = None if route.contact is None else route.contact.device
+            return await self._dial(host, port, expected, route, connection)
+
+    async def adopt(self, connection: socket.socket, route: Route) -> None:
+        """Be the server on a connected socket, which belongs to the network from now on."""
+        await self._listener.adopt(connection, route)
+
+    async def _dial(
+        self, host: str, port: int, expected: DeviceId | None, route: Route, over: socket.socket | None
+    ) -> Link:
         if self._running is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         token = self._random_bytes(_TOKEN_BYTES)
@@ -190,12 +216,19 @@ class Network:
             token=token,
             expected=expected,
             known=self._handlers.device_block,
-            check=self._check_welcome,
+            check=partial(self._check_welcome, route),
+            over=None if over is None else over.dup(),
         )
         if dialled.time_ms is not None:
             self._handlers.told_time(dialled.peer.device, dialled.time_ms)
         link = self._link(
-            dialled.socket, dialled.peer, dialled.address, outbound=True, remote=(host, port), token=token
+            dialled.socket,
+            dialled.peer,
+            dialled.address,
+            route,
+            outbound=True,
+            remote=(host, port),
+            token=token,
         )
         entered: asyncio.Future[Link] = asyncio.get_running_loop().create_future()
         task = asyncio.create_task(self._attend(link, entered))
@@ -228,13 +261,15 @@ class Network:
         handshake = ServerHandshake(self._local, nonce=self._random_bytes(NONCE_BYTES), token=token)
         try:
             async with asyncio.timeout_at(guest.deadline):
-                peer = await greet_client(frames, handshake, self._check_guest)
+                peer = await greet_client(frames, handshake, partial(self._check_guest, guest.route))
         except (ChannelError, SocketEnded, TimeoutError) as error:
             guest.refused(await refuse(frames, error))
             return websocket
         guest.settle()
         remote = (guest.address, guest.port)
-        link = self._link(frames, peer, guest.address, outbound=False, remote=remote, token=token)
+        link = self._link(
+            frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
+        )
         # A task of its own, so that the end of the request does not cut the connection's last words short.
         task = asyncio.create_task(self._attend(link, None))
         self._tasks.add(task)
@@ -256,7 +291,13 @@ class Network:
             log.event("peer.duplicate", LogLevel.DEBUG, device=link.peer.device.hex()[:16])
             return
         device = link.peer.device.hex()[:16]
-        log.event("peer.connected", device=device, address=link.remote[0], outbound=link.outbound)
+        log.event(
+            "peer.connected",
+            device=device,
+            address=link.remote[0],
+            outbound=link.outbound,
+            way=link.route.way.value,
+        )
         handlers = self._handlers
         end = await link.run(
             handlers.serve, handlers.request, handlers.message, lambda: self._on_end(link, handlers)
@@ -276,8 +317,8 @@ class Network:
             handlers.violated(link.peer, link.ended)
         handlers.ended(link)
 
-    def _check_guest(self, peer: PeerAuthenticated) -> None:
-        self._check_welcome(peer)
+    def _check_guest(self, route: Route, peer: PeerAuthenticated) -> None:
+        self._check_welcome(route, peer)
         if self._handlers.is_near(peer.author) or peer.device in self.links:
             return
         strangers = sum(
@@ -286,7 +327,8 @@ class Network:
         if strangers >= self._limits.strangers:
             raise ChannelError(CloseCode.TOO_MANY, "too many strangers are connected; try later")
 
-    def _check_welcome(self, peer: PeerAuthenticated) -> None:
+    def _check_welcome(self, route: Route, peer: PeerAuthenticated) -> None:
+        route.check(peer)
         if self._running is None:
             raise ChannelError(CloseCode.GOING_AWAY, "stopping")
         reason = self._handlers.refusal(peer)
@@ -298,6 +340,7 @@ class Network:
         frames: FrameSocket,
         peer: PeerAuthenticated,
         address: str,
+        route: Route,
         *,
         outbound: bool,
         remote: tuple[str, int],
@@ -310,6 +353,7 @@ class Network:
             outbound=outbound,
             remote=remote,
             address=address,
+            route=route,
             own_token=token,
             fetch=self._fetch,
             receive=self._receive,
@@ -333,6 +377,10 @@ class Network:
         if self._running is None or port == 0:
             raise LinkClosed("blocks cannot be had there")
         source = BlockSource(link.address, port, link.peer.certificate, link.peer.token)
+        can_be_dialled = link.route.way is Way.DIALLED and (link.outbound or is_loopback(link.address))
+        if self.open_socket is not None and not can_be_dialled:
+            opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, link))
+            source = replace(source, opener=opener, is_relayed=link.is_relayed)
         return self._running.bulk, source
 
 
@@ -342,6 +390,26 @@ class _Running:
 
     dialling: DialClient
     bulk: BulkClient
+
+
+def _from_thread(
+    loop: asyncio.AbstractEventLoop, begin: Callable[[], asyncio.Task[socket.socket]]
+) -> Future[socket.socket]:
+    """Have the loop open a socket. If the thread gives up meanwhile, the socket is closed."""
+    opening: Future[socket.socket] = Future()
+
+    def hand_over(task: asyncio.Task[socket.socket]) -> None:
+        error = ConnectionAbortedError("stopping") if task.cancelled() else task.exception()
+        if not opening.set_running_or_notify_cancel():
+            if error is None:
+                task.result().close()
+        elif error is None:
+            opening.set_result(task.result())
+        else:
+            opening.set_exception(error)
+
+    loop.call_soon_threadsafe(lambda: begin().add_done_callback(hand_over))
+    return opening
 
 
 def _shown(address: tuple[str, int]) -> str:

@@ -9,8 +9,9 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import CancelledError, Future
+from dataclasses import dataclass, field
 from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import cast
@@ -34,6 +35,10 @@ class BlockSource:
     port: int
     certificate: bytes
     token: bytes
+    opener: Callable[[], Future[socket.socket]] | None = field(default=None, compare=False)
+    """Opens a connection to a peer that cannot simply be dialled."""
+    is_relayed: bool = False
+    """Each connection takes one of a friend's few pipes, so there is only one."""
 
 
 class WrongCertificate(Exception):
@@ -60,6 +65,7 @@ class PinnedConnection:
         self._http.response_class = _Answer
         self._http.auto_open = 0
         self._abortable: socket.socket | None = None
+        self._opening: Future[socket.socket] | None = None
         self._aborted = False
         self._answer: _Answer | None = None
 
@@ -88,6 +94,9 @@ class PinnedConnection:
             self._answer = cast("_Answer", self._http.getresponse())
         if "Transfer-Encoding" in self._answer.headers or "Content-Encoding" in self._answer.headers:
             raise BadAnswer("an encoding that was not asked for")
+        if self._answer.length == 0:
+            # Only an answer that was read leaves the connection free for the next request.
+            self._answer.read()
         return self._answer
 
     def read_into(self, buffer: memoryview) -> int:
@@ -109,6 +118,8 @@ class PinnedConnection:
     def abort(self) -> None:
         """From another thread: whatever waits on the socket ends. The descriptor stays open until `close`."""
         self._aborted = True
+        if self._opening is not None:
+            self._opening.cancel()
         if self._abortable is not None:
             with contextlib.suppress(OSError):
                 # Of the class below: TLS has a `shutdown` that forgets its state under the reader's feet.
@@ -125,6 +136,28 @@ class PinnedConnection:
         return tls
 
     def _secured(self) -> ssl.SSLSocket:
+        with self._dialled() if self.source.opener is None else self._opened(self.source.opener()) as raw:
+            raw.settimeout(self._limits.bulk_connect_seconds)
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            tls = self._context.wrap_socket(raw, do_handshake_on_connect=False)
+        self._watch(tls)
+        try:
+            tls.do_handshake()
+        except BaseException:
+            tls.close()
+            raise
+        return tls
+
+    def _opened(self, opening: Future[socket.socket]) -> socket.socket:
+        self._opening = opening
+        if self._aborted:
+            opening.cancel()
+        try:
+            return opening.result()
+        except CancelledError:
+            raise ConnectionAbortedError("given up") from None
+
+    def _dialled(self) -> socket.socket:
         problem: OSError | None = None
         found = socket.getaddrinfo(self.source.host, self.source.port, type=socket.SOCK_STREAM)
         for family, kind, protocol, _, address in found:
@@ -133,19 +166,11 @@ class PinnedConnection:
             try:
                 raw.settimeout(self._limits.bulk_connect_seconds)
                 raw.connect(address)
-                raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                tls = self._context.wrap_socket(raw, do_handshake_on_connect=False)
             except OSError as error:
                 raw.close()
                 problem = error
                 continue
-            self._watch(tls)
-            try:
-                tls.do_handshake()
-            except BaseException:
-                tls.close()
-                raise
-            return tls
+            return raw
         raise problem or ConnectionRefusedError("no address")
 
     def _watch(self, opened: socket.socket) -> None:

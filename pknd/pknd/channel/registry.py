@@ -37,10 +37,17 @@ def judge(
     old_seconds: float,
     new_outbound: bool,
     limits: Limits,
+    old_relayed: bool = False,
+    new_relayed: bool = False,
 ) -> Verdict:
     """Of two connections to one device: `old_seconds` is the age of the one that is in use."""
     if mine > theirs:
         return Verdict.OTHER_SIDE_DECIDES
+    if old_relayed and not new_relayed:
+        return Verdict.TAKE_NEW
+    if new_relayed and not old_relayed and old_seconds < limits.handshake_seconds:
+        # The pipe has lost the race against a direct connection.
+        return Verdict.KEEP_OLD
     if new_outbound:
         # We dialled because there was none: the one that there is came about meanwhile.
         return Verdict.KEEP_OLD
@@ -82,6 +89,8 @@ class Registry:
                     old_seconds=now - old.since,
                     new_outbound=link.outbound,
                     limits=self._limits,
+                    old_relayed=old.is_relayed,
+                    new_relayed=link.is_relayed,
                 )
                 if verdict is Verdict.KEEP_OLD:
                     old.check()

@@ -34,6 +34,8 @@ _AUTO_LEAST = 2 * _GIB
 _AUTO_MOST = 20 * _GIB
 # Below this not even the summaries of a team fit.
 _LEAST_DISK = 16 * 2**20
+# Below this a block takes longer than its receiver waits.
+_LEAST_RELAY_RATE = 32 * 2**10
 _MOST_DISK = 2**60
 AUDIENCES = ("trusted", "public", "private")
 
@@ -76,6 +78,10 @@ class Config:
     listen: Listen
     mdns: bool
     open_port: bool
+    reach: str
+    helper: bool
+    relay_per_second: int | None
+    relay_per_day: int | None
     default_audience: str
     keep_metadata: bool
     lang: str
@@ -147,11 +153,14 @@ def _folder(text: str) -> str:
     return str(path)
 
 
-def _disk(text: str) -> int:
-    size = parse_size(text)
-    if not _LEAST_DISK <= size <= _MOST_DISK:
-        raise ValueError
-    return size
+def _size_from(least: int) -> Callable[[str], int]:
+    def parse(text: str) -> int:
+        size = parse_size(text)
+        if not least <= size <= _MOST_DISK:
+            raise ValueError
+        return size
+
+    return parse
 
 
 SETTINGS: dict[str, SettingRule] = {
@@ -185,7 +194,41 @@ SETTINGS: dict[str, SettingRule] = {
         "true",
         "true or false",
         "open_port = false",
-        "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP.",
+        "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP. "
+        "It is asked only while reach is direct.",
+    ),
+    "reach": SettingRule(
+        _one_of("direct", "relayed", "off"),
+        "direct",
+        "one of direct, relayed, off",
+        'reach = "relayed"',
+        "Meet friends beyond the local network through common friends. With relayed, all bytes go through "
+        "the common friend, who does not pass your address on. With off, this machine is not introduced "
+        "and introduces nobody.",
+    ),
+    "helper": SettingRule(
+        _switch,
+        "false",
+        "true or false",
+        "helper = true",
+        "This machine is always on. It relays more for the people you trust, and holds their files for "
+        "the time when they are offline.",
+    ),
+    "relay_per_second": SettingRule(
+        _size_from(_LEAST_RELAY_RATE),
+        "1 MiB, on a helper 8 MiB",
+        "a size of at least 32 KiB",
+        'relay_per_second = "4 MiB"',
+        "Most bytes a second that this machine relays for one person.",
+        open_ended=True,
+    ),
+    "relay_per_day": SettingRule(
+        _size_from(0),
+        "1 GiB, on a helper 20 GiB",
+        "a size",
+        'relay_per_day = "5 GiB"',
+        "Most bytes a day that this machine relays; one person gets half. With 0 it only introduces.",
+        open_ended=True,
     ),
     "default_audience": SettingRule(
         _one_of(*AUDIENCES),
@@ -211,7 +254,7 @@ SETTINGS: dict[str, SettingRule] = {
         "Other endings of a word are found in English, German, French, Spanish and Russian.",
     ),
     "max_disk": SettingRule(
-        _disk,
+        _size_from(_LEAST_DISK),
         "a tenth of the volume, at least 2 GiB, at most 20 GiB",
         "a size of at least 16 MiB",
         'max_disk = "10 GiB"',

@@ -6,6 +6,7 @@ import ipaddress
 from collections.abc import Iterable
 
 from pkn_protocol.invitations.invitation import Address
+from pkn_protocol.reach.addresses import is_loopback
 from pknd.peers.mdns import interface_addresses, interface_addresses_6
 
 _MOST_IPV4 = 3
@@ -38,11 +39,4 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
 
 def is_local(addresses: Iterable[Address]) -> bool:
     """Tell whether only programs on this machine reach these addresses."""
-    return all(_is_loopback(address.host) for address in addresses)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
+    return all(is_loopback(address.host) for address in addresses)

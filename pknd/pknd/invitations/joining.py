@@ -22,6 +22,7 @@ from pknd.channel.peer_link import LinkClosed
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.invitations.admission import Spend, trust_by_invitation
+from pknd.invitations.introducers import Introducers
 from pknd.invitations.reaching import InviterNotReached, connected_inviters, dial_inviter, is_at
 from pknd.peers.service import join_address
 from pknd.people.service import People
@@ -125,6 +126,7 @@ class Joining:
         env: Environment,
         people: People,
         network: Network,
+        introducers: Introducers,
         acceptances: Mapping[Kind, Acceptance],
         *,
         reached: Callable[[Link], Awaitable[None]],
@@ -132,6 +134,7 @@ class Joining:
         self._env = env
         self._people = people
         self._network = network
+        self._introducers = introducers
         self._acceptances = acceptances
         self._reached = reached
         self.attempts: dict[int, Attempt] = {}
@@ -242,7 +245,7 @@ class Joining:
                 continue
             if made_it or reply.state is not m.JoinState.UNKNOWN:
                 return link, reply
-        link = await dial_inviter(self._network, attempt.content)
+        link = await dial_inviter(self._network, self._introducers, attempt.content)
         await self._reached(link)
         return link, await self._ask(attempt, link)
 

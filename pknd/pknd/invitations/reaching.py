@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.channel.link import Link
 from pknd.channel.network import Network
+from pknd.invitations.introducers import Introducers
 from pknd.peers.service import join_address
 
 DIAL_SECONDS = 8.0
@@ -40,15 +43,22 @@ def is_at(link: Link, invitation: Invitation) -> bool:
     return any(Address(host, port) in invitation.addresses for host in (link.remote[0], link.address))
 
 
-async def dial_inviter(network: Network, invitation: Invitation) -> Link:
-    """Connect to the inviter at the addresses of the invitation.
+async def dial_inviter(network: Network, introducers: Introducers, invitation: Invitation) -> Link:
+    """Connect to the inviter at the addresses of the invitation, or else through its introducers.
 
     Raises:
         InviterNotReached: with the problem at each address.
     """
+    ways: dict[str, Callable[[], Awaitable[Link]]] = {
+        join_address(one.host, one.port): partial(network.dial, one.host, one.port)
+        for one in invitation.addresses
+    }
+    for one in invitation.introducers:
+        name = f"the inviter's friend at {join_address(one.host, one.port)}"
+        ways[name] = partial(introducers.dial_through, one, invitation)
     dials = [
-        asyncio.create_task(_dial(network, invitation, address, STAGGER_SECONDS * place))
-        for place, address in enumerate(invitation.addresses)
+        asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
+        for place, (name, way) in enumerate(ways.items())
     ]
     problems: dict[str, str] = {}
     try:
@@ -61,15 +71,16 @@ async def dial_inviter(network: Network, invitation: Invitation) -> Link:
         for dial in dials:
             dial.cancel()
         await asyncio.gather(*dials, return_exceptions=True)
-    named = [join_address(address.host, address.port) for address in invitation.addresses]
-    raise InviterNotReached(tuple(Unreached(address, problems[address]) for address in named))
+    raise InviterNotReached(tuple(Unreached(address, problems[address]) for address in ways))
 
 
-async def _dial(network: Network, invitation: Invitation, address: Address, delay: float) -> Link | Unreached:
+async def _dial(
+    name: str, way: Callable[[], Awaitable[Link]], invitation: Invitation, delay: float
+) -> Link | Unreached:
     await asyncio.sleep(delay)
     try:
         async with asyncio.timeout(DIAL_SECONDS):
-            link = await network.dial(address.host, address.port)
+            link = await way()
     except ChannelError as error:
         own = error.code is CloseCode.SELF
         problem = "this machine itself answers: you may be on another network" if own else error.reason
@@ -81,4 +92,4 @@ async def _dial(network: Network, invitation: Invitation, address: Address, dela
         if invitation.is_by(link.peer.author):
             return link
         problem = "the pkn of another person answers: you may be on another network"
-    return Unreached(join_address(address.host, address.port), problem)
+    return Unreached(name, problem)

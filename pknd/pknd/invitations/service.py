@@ -16,6 +16,7 @@ from pkn_protocol.invitations.invitation import (
     Invitation,
     Kind,
     fitting_addresses,
+    fitting_introducers,
     hash_key,
 )
 from pkn_protocol.invitations.text import write_invitation
@@ -23,6 +24,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.invitations.addresses import is_local
+from pknd.invitations.introducers import Introducers
 from pknd.peers.service import join_address, parse_address
 from pknd.people.petnames import checked_petname
 from pknd.store.invitations import (
@@ -45,11 +47,16 @@ class InvitationDesk:
     """Invitations of this person. `addresses` gives those at which others may reach this machine."""
 
     def __init__(
-        self, env: Environment, people: CurrentView, addresses: Callable[[], tuple[Address, ...]]
+        self,
+        env: Environment,
+        people: CurrentView,
+        addresses: Callable[[], tuple[Address, ...]],
+        introducers: Introducers,
     ) -> None:
         self._env = env
         self._people = people
         self._addresses = addresses
+        self._introducers = introducers
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
         """Make an invitation.
@@ -64,12 +71,17 @@ class InvitationDesk:
             )
         petname, now = checked_petname(request.petname), self._env.now()
         given = tuple(Address(*parse_address(address)) for address in request.addresses)
+        # The local network comes first. Its further addresses give way to those for the internet.
+        own = self._addresses()
+        first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()))
+        introducers = fitting_introducers(self._introducers.available(), first)
         content = Invitation(
             kind,
             hash_key(self._env.keys.author),
             self._env.random_bytes(SECRET_BYTES),
             (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
-            fitting_addresses((*given, *self._addresses())),
+            fitting_addresses((*first, *own), introducers),
+            introducers,
         )
         if missing := [address for address in given if address not in content.addresses]:
             raise DomainError(
@@ -88,7 +100,7 @@ class InvitationDesk:
                 )
             return save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
 
-        return self._shape(await self._env.store.write(work))
+        return await self._change(work)
 
     async def invitations(self) -> shapes.Invitations:
         """List the invitations, used and expired ones for a month."""
@@ -113,7 +125,13 @@ class InvitationDesk:
             remove_invitation(db, number)
             return found
 
-        return self._shape(await self._env.store.write(work))
+        return await self._change(work)
+
+    async def _change(self, work: Callable[[sqlite3.Connection], SavedInvitation]) -> shapes.Invitation:
+        saved = await self._env.store.write(work)
+        if saved.content.introducers:
+            await self._introducers.invitations_changed()
+        return self._shape(saved)
 
     def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
         content, guest = saved.content, saved.person
@@ -130,9 +148,10 @@ class InvitationDesk:
             expires=content.expires,
             state=state,
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
-            local=is_local(content.addresses),
+            local=is_local(content.addresses) and not content.introducers,
             petname=saved.petname if guest is None else self._people.view.petname(guest),
             person=None if guest is None else did_key(guest),
             name=saved.name,
             used=saved.joined,
+            introducers=tuple(join_address(one.host, one.port) for one in content.introducers),
         )

@@ -249,6 +249,10 @@ class DialPlan:
             default=None,
         )
 
+    def addresses(self, device: DeviceId) -> tuple[Address, ...]:
+        target = self._targets.get(device)
+        return () if target is None else target.addresses
+
     def problem(self, device: DeviceId) -> str | None:
         """Say why the last dial to a device failed."""
         target = self._targets.get(device)

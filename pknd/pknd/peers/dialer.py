@@ -128,6 +128,10 @@ class Dialer:
                 self._neighbours.describe(self._describe(DeviceId(key)))
         self._wake.set()
 
+    def addresses(self, device: DeviceId) -> tuple[Address, ...]:
+        """List the addresses at which a device was announced or met."""
+        return self._plan.addresses(device)
+
     def problem(self, device: DeviceId) -> str | None:
         """Say why the last dial to a device failed."""
         return self._plan.problem(device)

@@ -16,6 +16,7 @@ from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZerocon
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pknd import log
 
@@ -237,14 +238,6 @@ def _is_dialled(address: str, *, loopback: bool) -> bool:
     except ValueError:
         return False
     return parsed.is_loopback == loopback and not (parsed.is_multicast or parsed.is_unspecified)
-
-
-def is_loopback(address: str) -> bool:
-    """Whether only this machine reaches an address; a name is none."""
-    try:
-        return ipaddress.ip_address(address).is_loopback
-    except ValueError:
-        return False
 
 
 def _version(addresses: list[str]) -> IPVersion:

@@ -5,25 +5,28 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.people import Announcement, ConnectRequest, Found, Peer, Peers, PeerState, Trust
+from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.status import Fetching
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.sync.facts import Progress
 from pknd.channel.link import Link
 from pknd.channel.network import Network
+from pknd.channel.route import Way
 from pknd.config.file import ConfigFile
 from pknd.config.settings import DEFAULT_PORT
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.peers.dialer import Dialer
 from pknd.peers.known_devices import NeighbourCandidates
-from pknd.peers.mdns import LocalDiscovery, interface_addresses, is_loopback
+from pknd.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.people.service import People
 from pknd.store.peers import PeerRow, left, met, peers
 from pknd.store.people import devices_of
@@ -47,6 +50,9 @@ class PeerDirectory:
         network: Network,
         dialer: Dialer,
         discovery: LocalDiscovery,
+        *,
+        reachability: Callable[[], Reachability],
+        meeting_problem: Callable[[DeviceId], str | None],
     ) -> None:
         self._env = env
         self._config = config
@@ -55,6 +61,8 @@ class PeerDirectory:
         self._network = network
         self._dialer = dialer
         self._discovery = discovery
+        self.reachability = reachability
+        self._meeting_problem = meeting_problem
 
     def listening(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
@@ -64,7 +72,8 @@ class PeerDirectory:
 
     async def peers(self) -> Peers:
         found = await self._read()
-        return Peers(found, self.listening(), self._discovery.announcement, "" if found else self._hint())
+        hint = "" if found else self._hint()
+        return Peers(found, self.listening(), self._discovery.announcement, hint, self.reachability())
 
     async def peer(self, ref: str) -> Peer:
         everybody = await self._read()
@@ -113,7 +122,7 @@ class PeerDirectory:
 
         The connection that stays may be one that the device opened. Then only `address` names the place.
         """
-        if address is not None or link.outbound:
+        if address is not None or (link.outbound and link.route.way is Way.DIALLED):
             self._dialer.found_by[link.peer.device] = "manual"
             self._dialer.remember(link.peer.device, (address or link.remote,), "manual")
         await self.remember(link)
@@ -128,21 +137,22 @@ class PeerDirectory:
 
     async def remember(self, link: Link) -> None:
         """Remember an authenticated connection."""
-        address = None
-        if link.outbound:
-            address = join_address(*link.remote)
-        elif link.peer.port:
-            address = join_address(link.remote[0], link.peer.port)
-        found = self._dialer.origin(link.peer.device) or Found.INBOUND.value
+        port = link.remote[1] if link.outbound else link.peer.port
+        listener = (link.remote[0], port) if port and link.route.way is Way.DIALLED else None
+        address = None if listener is None else join_address(*listener)
+        introduced = link.is_relayed or link.route.contact is not None
+        found = (
+            self._dialer.origin(link.peer.device) or (Found.INTRODUCED if introduced else Found.INBOUND).value
+        )
         peer, now = link.peer, self._env.now()
 
         def work(db: sqlite3.Connection) -> None:
             met(db, peer.device, peer.author, address=address, found=found, version=peer.agent, now=now)
 
         await self._env.store.write(work)
-        if not link.outbound and peer.port:
+        if listener is not None and (introduced or not link.outbound):
             # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
-            self._dialer.remember(peer.device, ((link.remote[0], peer.port),), found)
+            self._dialer.remember(peer.device, (listener,), found)
 
     async def note_end(self, link: Link) -> None:
         """Note the end of a connection."""
@@ -213,9 +223,10 @@ class PeerDirectory:
     ) -> Peer:
         trust = Trust.NONE if author is None else view.trust(author)
         addresses = row.addresses if row is not None else ()
-        if link is not None and not addresses:
+        if link is not None and not link.is_relayed and not addresses:
             addresses = (join_address(*link.remote),)
         found = self._dialer.origin(device) or (row.found if row is not None else Found.INBOUND.value)
+        relay = None if link is None else link.route.relay
         return Peer(
             device=device.hex(),
             author=None if author is None else did_key(author),
@@ -232,7 +243,11 @@ class PeerDirectory:
             items=0 if author is None else counts.get(author, 0),
             bytes_in=link.bytes_in if link is not None else 0,
             bytes_out=link.bytes_out if link is not None else 0,
-            problem=None if link is not None else self._dialer.problem(device),
+            problem=None
+            if link is not None
+            else self._meeting_problem(device) or self._dialer.problem(device),
+            way=None if link is None else "relayed" if link.is_relayed else "direct",
+            through=None if relay is None else view.name(relay.author)[0],
         )
 
     def _hint(self) -> str:

@@ -35,6 +35,7 @@ class PortMapper:
         self, config: ConfigFile, port: Callable[[], int], random_bytes: Callable[[int], bytes]
     ) -> None:
         self.problem: str | None = None
+        self.on_change: Callable[[], None] = lambda: None
         self._config = config
         self._port = port
         self._nonce = random_bytes(NONCE_BYTES)
@@ -64,6 +65,7 @@ class PortMapper:
                 if (self.external, self.problem) != before:
                     address = "{}:{}".format(*self.external) if self.external else "closed"
                     log.event("network.port", address=address, method=self.method, problem=self.problem)
+                    self.on_change()
                 due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS)):
@@ -101,7 +103,7 @@ class PortMapper:
         """Find the route whose router is to be asked, if any is."""
         settings = self._config.config
         host = None if settings.listen.host is None else ip_address(settings.listen.host)
-        if not settings.open_port or (host is not None and host.is_loopback):
+        if not settings.open_port or settings.reach != "direct" or (host is not None and host.is_loopback):
             return None
         route = await asyncio.to_thread(default_route)
         if route is None or ip_address(route.local).is_global:

@@ -12,7 +12,7 @@ from pknd.errors import DomainError
 from pknd.web.face import FACE, field, go_to
 from pknd.web.words import speaker
 
-_SETTINGS = ("name", "default_audience", "max_disk", "lang")
+_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach")
 _SWITCHES = ("mdns",)
 _OPEN_ENDED = ("max_disk",)
 

@@ -32,6 +32,11 @@ MOST_TERMS = 64
 MOST_PROOFS = 4096
 MOST_SEEN = 512
 MOST_WANTED = 16_384
+MOST_SOUGHT = 1024
+MOST_GUESTS = 64
+MOST_PRESENT = 64
+MOST_LISTENERS = 6
+MOST_WAIT_MS = 2000
 PASSAGE_BYTES = 1024
 REASON_BYTES = 256
 
@@ -438,6 +443,104 @@ class Joined:
     data: bytes = b""
 
 
+Endpoint: TypeAlias = tuple[str, int]
+"""An IP address and a port."""
+
+
+@dataclass(frozen=True, slots=True)
+class Contact:
+    """A device and its author."""
+
+    device: DeviceId
+    author: AuthorId
+
+
+@dataclass(frozen=True, slots=True)
+class Offer:
+    """Ways to one side: it punches from `port` (0: not at all) of its public `hosts`, and may be dialled at
+    `listeners`."""
+
+    port: int = 0
+    hosts: tuple[str, ...] = ()
+    listeners: tuple[Endpoint, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Seek:
+    """Hashes of the `people` whom the sender wants to meet, and of the `guests` among them whom it has
+    invited; `handles` of its open invitations. It replaces the one before."""
+
+    people: tuple[bytes, ...] = ()
+    guests: tuple[bytes, ...] = ()
+    handles: tuple[bytes, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Present:
+    """Devices that the receiver can meet through the sender. `seen` is the receiver's public address,
+    `listeners` are the sender's. It replaces the one before."""
+
+    contacts: tuple[Contact, ...] = ()
+    seen: str | None = None
+    listeners: tuple[Endpoint, ...] = ()
+    trusts: bool = False
+    helper: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Introduce:
+    """A request: pass this offer on to a device, and bring back its own."""
+
+    device: DeviceId
+    offer: Offer
+
+
+@dataclass(frozen=True, slots=True)
+class Meet:
+    """A request: the offer of `caller`, or of the sender. The reply takes `wait_ms` from the sender to the
+    caller."""
+
+    offer: Offer
+    caller: Contact | None = None
+    wait_ms: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Relay:
+    """A request for a pipe to a device, or to the inviter whose invitation is proved."""
+
+    device: DeviceId | None = None
+    proof: bytes | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Come:
+    """A request: connect to the sender with this ticket, and be the server there for `caller`, or for the
+    sender. `handle` is the invitation that the caller has proved."""
+
+    ticket: bytes
+    caller: Contact | None = None
+    handle: bytes | None = None
+
+
+class ReachState(IntEnum):
+    AGREED = 0
+    UNAVAILABLE = 1
+    """Not connected or not allowed; the asker does not learn which."""
+    BUSY = 2
+    EXHAUSTED = 3
+    """The bytes of this day are used up."""
+
+
+@dataclass(frozen=True, slots=True)
+class Arranged:
+    """The reply to `Introduce` and `Meet` with an offer, to `Relay` with a ticket, and to `Come`."""
+
+    state: ReachState = ReachState.AGREED
+    offer: Offer = Offer()
+    ticket: bytes | None = None
+
+
 @dataclass(frozen=True, slots=True)
 class Cancel:
     """The request of this number is no longer waited for."""
@@ -484,6 +587,13 @@ Message: TypeAlias = (
     | Answers
     | Join
     | Joined
+    | Seek
+    | Present
+    | Introduce
+    | Meet
+    | Relay
+    | Come
+    | Arranged
     | Cancel
     | Unsupported
 )

@@ -30,7 +30,7 @@ class Invitation:
 
     Times are in ms since the epoch. `kind` is `person`, or `device` for a machine of one's own.
     `local`: only programs on this machine reach the addresses. `person` is the did:key of the guest who used
-    it, `name` their claimed name.
+    it, `name` their claimed name. `introducers` are the addresses of friends who pass the guest on.
     """
 
     number: int
@@ -45,6 +45,7 @@ class Invitation:
     person: str | None = None
     name: str | None = None
     used: int | None = None
+    introducers: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

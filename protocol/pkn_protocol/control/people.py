@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.kinds import Trust as Trust
+from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.status import Fetching
 
 
@@ -39,7 +40,8 @@ class Peer:
 
     `name` is claimed by the other side, `petname` ours. `last_seen` in ms since the epoch. `items` counts
     the author's items held here; bytes are those of this daemon's run. `problem` says why the last try
-    failed; `fetching` how far it is with what is lacking here and held there.
+    failed; `fetching` how far it is with what is lacking here and held there. `way` is `direct` or `relayed`
+    while it is connected; `through` names the friend who relays.
     """
 
     device: str
@@ -59,6 +61,8 @@ class Peer:
     bytes_out: int
     problem: str | None = None
     fetching: Fetching | None = None
+    way: str | None = None
+    through: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +73,7 @@ class Peers:
     listen: tuple[str, ...]
     announcement: Announcement
     hint: str = ""
+    reach: Reachability | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pkn_protocol.control.reach import Reachability
+
 
 @dataclass(frozen=True, slots=True)
 class Fetching:
@@ -75,6 +77,7 @@ class Status:
     damaged: bool = False
     recovered: Recovered | None = None
     backup: NightlyBackup | None = None
+    reach: Reachability | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
 from hashlib import blake2b, sha256
@@ -18,6 +18,7 @@ DEFAULT_PORT = 7867
 MOST_BYTES = 91
 """With the prefix these make 149 characters, and a QR code of 37 modules."""
 MOST_ADDRESSES = 8
+MOST_INTRODUCERS = 2
 MINUTE_MS = 60_000
 REMEMBERED_MS = 30 * 24 * 60 * MINUTE_MS
 """An inviter remembers for so long whom an expired invitation admitted: the answer may have been lost."""
@@ -27,8 +28,8 @@ _PORT_BYTES = 2
 _CHECK_BYTES = 2
 _HEAD_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
 LEAST_BYTES = _HEAD_BYTES + _CHECK_BYTES
-_IP, _NAME = 0, 1
-"""Types of entries. Readers skip 2 and 3, which are for later."""
+_IP, _NAME, _INTRODUCER = 0, 1, 2
+"""Types of entries. Readers skip 3, which is for later."""
 _MOST_ENTRY_BYTES = 63
 _IP_BYTES = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
@@ -77,6 +78,8 @@ class Invitation:
     secret: bytes
     expires: int
     addresses: tuple[Address, ...]
+    introducers: tuple[Address, ...] = ()
+    """Listeners of the inviter's friends, who pass the guest on."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -88,21 +91,35 @@ def hash_key(author: AuthorId) -> bytes:
     return blake2b(author, digest_size=_HASH_BYTES, person=b"pkn invited key1").digest()
 
 
-def fitting_addresses(addresses: Iterator[Address] | tuple[Address, ...]) -> tuple[Address, ...]:
+def fitting_introducers(introducers: Iterable[Address], beside: Iterable[Address]) -> tuple[Address, ...]:
+    """Choose the introducers that an invitation has room for beside some addresses."""
+    taken = len(_entries(beside, ()))
+    return _fitting(introducers, _introducer_entry, taken)[:MOST_INTRODUCERS]
+
+
+def fitting_addresses(
+    addresses: Iterable[Address], introducers: Iterable[Address] = ()
+) -> tuple[Address, ...]:
     """Choose the addresses that an invitation has room for, the first ones first."""
+    return _fitting(addresses, _address_entry, len(_entries((), introducers)))[:MOST_ADDRESSES]
+
+
+def _fitting(
+    addresses: Iterable[Address], write: Callable[[Address], bytes | None], taken: int
+) -> tuple[Address, ...]:
     chosen: list[Address] = []
-    room = MOST_BYTES - LEAST_BYTES
+    room = MOST_BYTES - LEAST_BYTES - taken
     for address in addresses:
-        entry = _address_entry(address)
+        entry = write(address)
         if entry is not None and len(entry) <= room and address not in chosen:
             chosen.append(address)
             room -= len(entry)
-    return tuple(chosen[:MOST_ADDRESSES])
+    return tuple(chosen)
 
 
 def encode_invitation(invitation: Invitation) -> bytes:
     """Write an invitation whose addresses are known to fit."""
-    entries = b"".join(_address_entry(address) or b"" for address in invitation.addresses)
+    entries = _entries(invitation.addresses, invitation.introducers)
     length = LEAST_BYTES + len(entries)
     if length > MOST_BYTES:
         raise ValueError("too many addresses")
@@ -133,17 +150,29 @@ def decode_invitation(data: bytes) -> Invitation:
         raise BadInvitation(Flaw.TOO_NEW)
     secret_at = 2 + _HASH_BYTES
     expiry_at = secret_at + SECRET_BYTES
+    entries = list(_read_entries(body[_HEAD_BYTES:]))
+    inner = [entry for kind, content in entries if kind == _INTRODUCER for entry in _read_entries(content)]
     return Invitation(
         Kind(kind),
         data[2:secret_at],
         data[secret_at:expiry_at],
         int.from_bytes(data[expiry_at:_HEAD_BYTES], "big") * MINUTE_MS,
-        tuple(_addresses(body[_HEAD_BYTES:]))[:MOST_ADDRESSES],
+        tuple(_addresses(entries))[:MOST_ADDRESSES],
+        tuple(_addresses(inner))[:MOST_INTRODUCERS],
     )
 
 
 def _checksum(body: bytes) -> bytes:
     return sha256(body).digest()[:_CHECK_BYTES]
+
+
+def _entries(addresses: Iterable[Address], introducers: Iterable[Address]) -> bytes:
+    return b"".join(filter(None, (*map(_address_entry, addresses), *map(_introducer_entry, introducers))))
+
+
+def _introducer_entry(address: Address) -> bytes | None:
+    inner = _address_entry(address)
+    return None if inner is None else _entry(_INTRODUCER, inner)
 
 
 def _address_entry(address: Address) -> bytes | None:
@@ -156,10 +185,14 @@ def _address_entry(address: Address) -> bytes | None:
         kind, content = _NAME, port + address.host.lower().encode("ascii", "ignore")
         if not _HOST_NAME.fullmatch(address.host.lower()):
             return None
+    return _entry(kind, content)
+
+
+def _entry(kind: int, content: bytes) -> bytes | None:
     return None if len(content) > _MOST_ENTRY_BYTES else bytes((kind << 6 | len(content),)) + content
 
 
-def _addresses(entries: bytes) -> Iterator[Address]:
+def _read_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
     at = 0
     while at < len(entries):
         kind, length = entries[at] >> 6, entries[at] & _MOST_ENTRY_BYTES
@@ -167,6 +200,11 @@ def _addresses(entries: bytes) -> Iterator[Address]:
         at += 1 + length
         if len(content) != length:
             raise BadInvitation(Flaw.TYPO)
+        yield kind, content
+
+
+def _addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]:
+    for kind, content in entries:
         address = _ip_address(content) if kind == _IP else _named_address(content) if kind == _NAME else None
         if address is not None:
             yield address

@@ -11,6 +11,7 @@ from pkn_protocol.channel.codec import LARGEST_MESSAGE, Stage, decode_message, e
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.cbor import CidLink, decode, encode
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId, dag_cbor_cid, raw_cid
+from tests.vectors import reach
 
 CID = dag_cbor_cid(b"x")
 KEY = b"k" * 32
@@ -74,6 +75,7 @@ OPEN: list[m.Message] = [
     m.Answers((m.AnswerHit(CID, 1234, "a passage", (2, 5), confirmed=True),), asked=3, more=True),
     m.Join(KEY, "Bruno", b"data"),
     m.Joined(m.JoinState.EXPIRED, "Anna", b"data"),
+    *(envelope.message for envelope in reach.ENVELOPES),
     m.Cancel(7),
     m.Unsupported("novelty"),
 ]

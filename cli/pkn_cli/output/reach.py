@@ -1,0 +1,28 @@
+"""Lines on how this machine and its peers reach each other."""
+
+from __future__ import annotations
+
+from pkn_cli.output.amounts import count, size
+from pkn_cli.output.foreign import harmless
+from pkn_protocol.control.people import Peer
+from pkn_protocol.control.reach import Reachability
+
+
+def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
+    """Describe the ways to this machine, and what it passes on for friends."""
+    if reach is None:
+        return []
+    relayed = (
+        f"{count(reach.pipes, 'connection')} for friends, {size(reach.relayed_bytes)} today "
+        f"(at most {size(reach.most_relayed_bytes)})"
+    )
+    return [
+        ("internet", harmless(reach.summary)),
+        ("would help", harmless(reach.advice)),
+        ("relays", relayed if reach.helper or reach.pipes or reach.relayed_bytes else ""),
+    ]
+
+
+def way_to(peer: Peer) -> str:
+    """Say whether a connection is direct, or through whom it goes."""
+    return harmless(f"through {peer.through}" if peer.through else peer.way or "")

@@ -1,0 +1,40 @@
+"""The way that a connection takes to a peer."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.channel.messages import Contact
+
+
+class Way(StrEnum):
+    DIALLED = "dialled"
+    """One side dialled the other's listener. Only such a connection has an address worth remembering."""
+    PUNCHED = "punched"
+    """Both sides connected to each other at the same moment."""
+    RELAYED = "relayed"
+    """A friend passes the bytes on. The address of the connection is the friend's."""
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """`contact` is the device that the connection was arranged with, `relay` the friend in the middle."""
+
+    way: Way = Way.DIALLED
+    contact: Contact | None = None
+    relay: Contact | None = None
+
+    def check(self, peer: PeerAuthenticated) -> None:
+        """Raise ChannelError if the peer is not the one who was introduced."""
+        if self.contact not in (None, contact_of(peer)):
+            raise ChannelError(CloseCode.WRONG_DEVICE, "another device was introduced")
+
+
+DIALLED = Route()
+
+
+def contact_of(peer: PeerAuthenticated) -> Contact:
+    return Contact(peer.device, peer.author)

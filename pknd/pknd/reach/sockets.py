@@ -1,0 +1,68 @@
+"""Plain TCP connections: dialled, or punched through two routers by a simultaneous open."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+
+from pkn_protocol.channel.messages import Endpoint
+from pkn_protocol.reach.addresses import is_ipv6
+
+CONNECT_SECONDS = 3.5
+"""The system repeats a lost first packet after one second, and again after three."""
+CALLER_TRIES = (0.0, 0.3, 0.6, 0.9, 1.2)
+CALLED_TRIES = (0.0, 0.32, 0.58, 0.95, 1.15)
+"""Seconds at which each side tries. Routers that answer with a reset let only packets pass that cross on the
+way. The two sides agree on the moment roughly, so one of them varies it."""
+
+
+async def connect(
+    target: Endpoint, *, source: Endpoint | None = None, seconds: float = CONNECT_SECONDS
+) -> socket.socket:
+    """Connect to an IP address; raises OSError."""
+    connection = _socket(target[0], source)
+    try:
+        async with asyncio.timeout(seconds):
+            await asyncio.get_running_loop().sock_connect(connection, target)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def reserve_port() -> socket.socket:
+    """Return a socket that holds a free port for `punch`."""
+    return _socket("", ("", 0))
+
+
+async def punch(source: Endpoint, target: Endpoint, tries: tuple[float, ...]) -> socket.socket:
+    """Connect to a peer that connects to us at the same moment; raises OSError.
+
+    Each router takes the other side's first packet for the answer to the one that it has just let out.
+    """
+    loop = asyncio.get_running_loop()
+    began = loop.time()
+    async with asyncio.timeout(CONNECT_SECONDS):
+        for moment in tries:
+            await asyncio.sleep(began + moment - loop.time())
+            try:
+                return await connect(target, source=source)
+            except OSError:
+                continue
+    raise ConnectionRefusedError("the routers allow no direct connection")
+
+
+def _socket(host: str, source: Endpoint | None) -> socket.socket:
+    made = socket.socket(socket.AF_INET6 if is_ipv6(host) else socket.AF_INET, socket.SOCK_STREAM)
+    try:
+        made.setblocking(False)
+        made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if source is not None:
+            # A free port is chosen before it may be shared, so that no two meetings get the same one.
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, bool(source[1]))
+            made.bind(source)
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    except BaseException:
+        made.close()
+        raise
+    return made

@@ -1,0 +1,90 @@
+"""Rules for addresses that others name: which of them are dialled (SPEC, Reach)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from ipaddress import IPv4Address, IPv4Interface, IPv6Address, ip_address, ip_network
+
+from pkn_protocol.channel.messages import Endpoint, Offer
+
+_LEAST_PORT = 1024
+"""Lower ports belong to other services, which a false address must not disturb."""
+_TLS_PORT = 443
+_GLOBAL_UNICAST = ip_network("2000::/3")
+_EXAMPLES = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")))
+"""These stand for public addresses in manuals and test networks, and lead nowhere else."""
+
+
+def is_public(host: str) -> bool:
+    """Tell whether a text is the IP address of one machine on the internet."""
+    ip = _parsed(host)
+    if ip is None or ip.is_multicast:
+        return False
+    # Other ranges of IPv6 can wrap a private address of IPv4.
+    if isinstance(ip, IPv6Address) and (ip not in _GLOBAL_UNICAST or ip.sixtofour is not None):
+        return False
+    return ip.is_global or any(ip in network for network in _EXAMPLES)
+
+
+def is_loopback(host: str) -> bool:
+    """Tell whether a text is an IP address that only this machine reaches."""
+    ip = _parsed(host)
+    return ip is not None and ip.is_loopback
+
+
+def is_ipv6(host: str) -> bool:
+    return ":" in host
+
+
+def as_observed(offer: Offer, seen: str) -> Offer:
+    """Put the IPv4 address that an offer came from in place of the one that its sender has guessed."""
+    if not offer.port or is_ipv6(seen) or not is_public(seen):
+        return offer
+    return replace(offer, hosts=(seen, *filter(is_ipv6, offer.hosts))[:2])
+
+
+def punch_targets(mine: Offer, theirs: Offer) -> list[Endpoint]:
+    """List where to punch: one public address of each family that both sides have."""
+    if not mine.port or theirs.port < _LEAST_PORT:
+        return []
+    # Few routers pass a packet from the inside back to the inside.
+    hosts = {is_ipv6(host): host for host in theirs.hosts if is_public(host) and host not in mine.hosts}
+    if not any(map(is_ipv6, mine.hosts)):
+        hosts.pop(True, None)
+    return [(host, theirs.port) for host in hosts.values()]
+
+
+def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interface]) -> list[Endpoint]:
+    """List the listeners of an offer that may be dialled.
+
+    A private address counts only in the network of one of `interfaces`, and not if the two sides are behind
+    different routers: many homes use the same private addresses.
+    """
+    own, other = _ipv4(mine.hosts), _ipv4(theirs.hosts)
+    apart = bool(own and other and own != other)
+
+    def is_allowed(host: str) -> bool:
+        if is_public(host):
+            return host not in mine.hosts
+        ip = ip_address(host)
+        if apart or ip.is_loopback or ip.is_link_local:
+            return False
+        return any(ip in interface.network for interface in interfaces)
+
+    return [
+        (host, port)
+        for host, port in dict.fromkeys(theirs.listeners)
+        if (port >= _LEAST_PORT or port == _TLS_PORT) and is_allowed(host)
+    ]
+
+
+def _ipv4(hosts: Iterable[str]) -> set[str]:
+    return {host for host in hosts if not is_ipv6(host)}
+
+
+def _parsed(host: str) -> IPv4Address | IPv6Address | None:
+    try:
+        return ip_address(host)
+    except ValueError:
+        return None
