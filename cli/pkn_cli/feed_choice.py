@@ -21,9 +21,9 @@ def choice_options(function: Callable[..., None]) -> Callable[..., None]:
             click.option(
                 "--to",
                 "audience",
-                type=click.Choice(["public", "trusted", "private"]),
+                metavar="AUDIENCE",
                 default="public",
-                help="Include what these readers may see (default: public items alone).",
+                help=f"Include what these readers may see (default: public items alone). {options.AUDIENCES}",
             ),
         )
     ):

@@ -69,6 +69,7 @@ def yes(help_text: str = "Do not ask.") -> _Decorator:
 petname = click.option(
     "--name", metavar="NAME", help="Your name for them (default: the name that they gave themselves)."
 )
+circle = click.option("--circle", metavar="CIRCLE", help="Only what is in this circle.")
 keep_metadata = click.option(
     "--keep-metadata", is_flag=True, help="Keep place, owner and device in pictures and films."
 )

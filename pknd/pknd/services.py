@@ -236,12 +236,12 @@ class DiscoveringService(Protocol):
 
 
 class NewsService(Protocol):
-    async def news(self, *, limit: int, bundled: bool) -> News: ...
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News: ...
 
-    def follow(self, *, limit: int, bundled: bool) -> AsyncGenerator[News, None]:
+    def follow(self, *, limit: int, bundled: bool, circle: str | None = None) -> AsyncGenerator[News, None]:
         """The news there are, even if there are none, and then whatever becomes news."""
 
-    async def seen(self, upto: int) -> Seen: ...
+    async def seen(self, upto: int, circle: str | None = None) -> Seen: ...
 
     def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
         """None once it watches; then each match, or how many were missed because nobody read."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from pkn_cli.client import path_of
@@ -65,8 +67,8 @@ def list_circles(app: App) -> None:
     else:
         app.note(f"no circles yet; to make one: {app.typed('circle new NAME PERSON...')}")
     for one in found:
-        if not one.joined and not one.mine:
-            joining = app.typed(f"circle join {one.name}")
+        if not one.joined:
+            joining = app.typed(f"circle join {shlex.quote(one.name)}")
             app.note(f"{_called(one.owner)} has a circle {one.name!r} with you; to be in it: {joining}")
 
 
@@ -150,7 +152,7 @@ def _act(app: App, name: str, act: str, request: CircleRequest | None = None) ->
         return
     changed = read(Circle, reply)
     if act in ("delete", "leave"):
-        app.say(f"{harmless(changed.name)} is {'deleted' if act == 'delete' else 'left'}")
+        app.say(f"You have {'deleted' if act == 'delete' else 'left'} {harmless(changed.name)}")
     else:
         _print(app, changed)
     for warning in changed.warnings:

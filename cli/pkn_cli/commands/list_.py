@@ -26,6 +26,7 @@ _PAGE = 1_000
 )
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
 @options.audience("Only items for this audience.")
+@options.circle
 @click.option("--mine", is_flag=True, help="Only your own items.")
 @click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
 def list_items(
@@ -36,10 +37,15 @@ def list_items(
     since: int | None,
     limit: int,
     audience: str | None,
+    circle: str | None,
     mine: bool,
     unanswered: bool,
 ) -> None:
     """List items, newest first."""
+    if circle is not None:
+        if audience is not None:
+            raise click.UsageError("--to and --circle cannot be used together", click.get_current_context())
+        audience = circle
     parameters = [("tag", tag) for tag in tags]
     for name, value in (("author", author), ("kind", kind), ("since", since), ("audience", audience)):
         if value is not None:

@@ -7,6 +7,7 @@ import sys
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -41,7 +42,8 @@ from pkn_protocol.control.news import DEFAULT_LINES, MOST_LINES, News, SeenReque
     metavar="N",
     help=f"Show at most N lines (default {DEFAULT_LINES}); the rest stays for next time.",
 )
-def news(app: App, follow: bool, peek: bool, every: bool, limit: int) -> None:
+@options.circle
+def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: str | None) -> None:
     """Show what is new since you last looked.
 
     News counts as seen once it is printed, even into a pipe; --peek changes that. More than five items by one
@@ -50,8 +52,10 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int) -> None:
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
     parameters = [("limit", str(limit)), *([("bundle", "0")] if every else [])]
+    if circle is not None:
+        parameters.append(("circle", circle))
     if follow:
-        _follow(app, [*parameters, ("follow", "1")], peek=peek)
+        _follow(app, [*parameters, ("follow", "1")], circle, peek=peek)
         return
     reply = app.client.get(path_of("news"), parameters)
     found = read(News, reply)
@@ -62,7 +66,7 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int) -> None:
     sys.stdout.flush()
     if found.lines or found.trusting or found.joined:
         if not peek:
-            _mark_seen(app, found)
+            _mark_seen(app, found, circle)
         if found.left:
             app.note(
                 f"{count(found.left, 'more line')}" + ("; --limit N shows more" if peek else " next time")
@@ -70,10 +74,10 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int) -> None:
     else:
         app.note("nothing new" + ("" if found.looked is None else f"; you looked {ago(found.looked)}"))
         if not peek:
-            _mark_seen(app, found)
+            _mark_seen(app, found, circle)
 
 
-def _follow(app: App, parameters: list[tuple[str, str]], *, peek: bool) -> None:
+def _follow(app: App, parameters: list[tuple[str, str]], circle: str | None, *, peek: bool) -> None:
     for event in app.client.stream("GET", path_of("news"), parameters, seconds=None):
         if event.get("event") != "news":
             continue
@@ -86,7 +90,7 @@ def _follow(app: App, parameters: list[tuple[str, str]], *, peek: bool) -> None:
             _print(app, found, following=True)
         sys.stdout.flush()
         if (found.lines or found.trusting or found.joined) and not peek:
-            _mark_seen(app, found)
+            _mark_seen(app, found, circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
     )
@@ -109,8 +113,10 @@ def _print(app: App, found: News, *, following: bool) -> None:
         print_news(line, line_number(number, len(found.lines)) if numbered else "")
 
 
-def _mark_seen(app: App, found: News) -> None:
-    app.client.ask("POST", path_of("news", "seen"), body=to_json(SeenRequest(found.upto)))
+def _mark_seen(app: App, found: News, circle: str | None) -> None:
+    app.client.ask(
+        "POST", path_of("news", "seen"), body=to_json(SeenRequest(found.upto, circle), defaults=False)
+    )
 
 
 COMMAND = news

@@ -47,6 +47,7 @@ from pkn_protocol.control.query import (
 )
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
 @options.filters(default_limit=DEFAULT_HITS, most=MOST_HITS)
+@options.circle
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
@@ -66,6 +67,7 @@ def query(
     kind: str | None,
     since: int | None,
     limit: int,
+    circle: str | None,
     local: bool,
     everyone: bool,
     each: bool,
@@ -93,6 +95,7 @@ def query(
         since=since,
         limit=limit,
         scope=scope,
+        circle=circle,
         explain=explain,
         each=each,
         timeout_ms=max(round(timeout * 1000), 1),

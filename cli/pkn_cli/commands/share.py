@@ -20,7 +20,11 @@ from pkn_protocol.control.remarks import Remark, ShareRequest
 )
 @click.argument("item")
 @click.option(
-    "--to", "audience", metavar="trusted|public", default="trusted", help="Who sees it (default: trusted)."
+    "--to",
+    "audience",
+    metavar="AUDIENCE",
+    default="trusted",
+    help="Who sees it: trusted (the default), public, a circle or a person.",
 )
 @click.option("--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
 def share(app: App, item: str, audience: str, note: str) -> None:

@@ -48,7 +48,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
 def _readers(item: Published | Remark) -> str:
     if item.audience == "public":
         return "public"
-    if item.audience.startswith("did:key:"):
+    if isinstance(item, Remark) and item.audience.startswith("did:key:"):
         return "to everybody who can read the item, with your name"
     if item.audience == "private" or item.readers is None:
         return harmless(item.audience)

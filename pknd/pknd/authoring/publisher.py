@@ -17,7 +17,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
-from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.rosters import name_in, named_circles
 from pkn_protocol.text.sketch import Sketch
 from pknd.authoring.drafts import Analysed, analyse_captured, item_body
 from pknd.authoring.media import described
@@ -30,7 +30,7 @@ from pknd.errors import DomainError
 from pknd.media.reader import MediaReader
 from pknd.store.batch import Arrival, ingest_many
 from pknd.store.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
-from pknd.store.circles import epoch_of
+from pknd.store.circles import epoch_of, rosters
 from pknd.store.copied_files import put_copy, write_copy
 from pknd.store.ingest import Outcome, Status, ingest
 from pknd.store.refusals import DEVICE_REMOVED
@@ -289,7 +289,7 @@ class Publisher:
     async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
         """Get the key that seals records for an audience now; make it and its grants if there is none.
 
-        `has_left`: a circle counts also if the user has left it.
+        `has_left`: a circle counts also if the user has left it or was removed.
         """
         view, me = self._people.view, self._env.keys.author
         if name_in(audience) is not None:
@@ -355,7 +355,7 @@ def _circle_key(db: sqlite3.Connection, view: PeopleView, audience: str, *, has_
     Raises:
         DomainError: the user is not in the circle.
     """
-    circle = view.circles.get(audience) or (view.offered.get(audience) if has_left else None)
+    circle = view.circles.get(audience) or (named_circles(rosters(db)).get(audience) if has_left else None)
     epoch = None if circle is None else epoch_of(db, circle.last.tag)
     if epoch is None:
         raise DomainError(

@@ -15,6 +15,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
+from pkn_protocol.records.rosters import name_in
 from pknd.authoring.bookmarks import is_feed_entry, note_of
 from pknd.authoring.publish import Unchanged, prepare
 from pknd.authoring.publisher import Publisher
@@ -27,8 +28,8 @@ from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.store.records import Held, get
 from pknd.store.remarks import name_of, own_remarks
-from pknd.trust.audiences import audience_label
-from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.trust.audiences import audience_label, find_audience
+from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.trust.view import CurrentView, PeopleView
 
 RATINGS = range(1, 6)
@@ -152,11 +153,12 @@ class Remarks:
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Pass a public item on to the user's readers."""
-        if request.audience not in (TRUSTED, PUBLIC):
+        audience = find_audience(self._people.view, request.audience)
+        if audience == PRIVATE:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
                 f"an item cannot be shared with {request.audience!r}",
-                "use trusted or public",
+                "use trusted, public, a circle or a person",
             )
         note = _checked_text(request.note, "note") if request.note else ""
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
@@ -174,9 +176,9 @@ class Remarks:
             raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own, and public already")
         body = Share(held.record.id, note)
         current = _current(own)
-        if current is not None and current.body == body and (current.audience or PUBLIC) == request.audience:
+        if current is not None and current.body == body and (current.audience or PUBLIC) == audience:
             return self._told(current, held, unchanged=True)
-        return await self._write(held, "share", body, earlier=current, audience=request.audience)
+        return await self._write(held, "share", body, earlier=current, audience=audience)
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
         """Publish a bookmark of a feed's entry. Its text is the site's, and stays here."""
@@ -238,7 +240,9 @@ class Remarks:
         audience = record.audience or PUBLIC
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
         view, author = self._people.view, only_member(audience)
-        is_passed_on = author is not None and author == about.record.author
+        is_passed_on = (
+            author is not None and author == about.record.author and about.record.audience is not None
+        )
         if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
             name, _ = view.name(author)
             warnings.append(f"{name} gets it, and passes it on with your name to all who can read the item")
@@ -264,7 +268,7 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
     first = get(db, held.record.item_id) or held
     if first.record.audience is None:
         return PUBLIC
-    if first.record.author == view.me or first.record.audience in view.circles:
+    if first.record.author == view.me or name_in(first.record.audience) is not None:
         return first.record.audience
     return circle_of_one(first.record.author)
 

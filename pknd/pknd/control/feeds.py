@@ -21,7 +21,6 @@ from pknd.errors import DomainError
 from pknd.services import FeedsService, OwnFeedsService
 
 _NUMBER_CHARS = 10
-AUDIENCES = ("public", "trusted", "private")
 
 
 def routes(feeds: FeedsService, own: OwnFeedsService, acts: Acts, streams: Streams) -> list[web.RouteDef]:
@@ -94,9 +93,3 @@ def routes(feeds: FeedsService, own: OwnFeedsService, acts: Acts, streams: Strea
 def _check_choice(choice: FeedChoice) -> None:
     if not 1 <= choice.limit <= MOST_ITEMS:
         raise DomainError(ErrorCode.BAD_REQUEST, f"a feed has 1 to {MOST_ITEMS:,} items", "change the limit")
-    if choice.audience not in AUDIENCES:
-        raise DomainError(
-            ErrorCode.BAD_REQUEST,
-            f"there is no audience {choice.audience!r}",
-            f"use one of {', '.join(AUDIENCES)}",
-        )

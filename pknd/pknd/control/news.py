@@ -25,16 +25,19 @@ def routes(news: NewsService, acts: Acts, streams: Streams) -> list[web.RouteDef
         limit = parameters.number("limit", least=1, most=MOST_LINES) or DEFAULT_LINES
         bundled = parameters.flag("bundle", default=True)
         follow = parameters.flag("follow", default=False)
+        circle = parameters.text("circle")
         parameters.done()
         if follow:
-            return await streams.answer(request, _news(news.follow(limit=limit, bundled=bundled)))
-        return reply(await news.news(limit=limit, bundled=bundled))
+            return await streams.answer(
+                request, _news(news.follow(limit=limit, bundled=bundled, circle=circle))
+            )
+        return reply(await news.news(limit=limit, bundled=bundled, circle=circle))
 
     async def seen(request: web.Request) -> web.StreamResponse:
         wanted = await read_shape(request, SeenRequest)
         if not 0 <= wanted.upto <= TIME_MOST:
             raise DomainError(ErrorCode.BAD_REQUEST, "use the upto of the news that were shown")
-        return reply(await news.seen(wanted.upto))
+        return reply(await news.seen(wanted.upto, wanted.circle))
 
     async def watch(request: web.Request) -> web.StreamResponse:
         wanted = await read_shape(request, WatchRequest)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from hashlib import blake2b
 from urllib.parse import urlencode
 
@@ -18,6 +18,7 @@ from pknd.environment import Environment
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.services import ItemsService, QueryService
 from pknd.store.watches import find_watch
+from pknd.trust.audiences import audience_label, find_audience
 from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.trust.view import CurrentView
 from pknd.web.renderer import Renderer, as_written
@@ -65,9 +66,15 @@ class FeedWriter:
             DomainError: a filter names nothing.
         """
         found = await (self._listed(choice) if choice.query is None else self._asked(choice, choice.query))
+        choice = self.labelled(choice)
         usable = [one for one in found if may_have(choice, one.audience)]
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         return Chosen(choice, tuple(usable[: choice.limit]))
+
+    def labelled(self, choice: FeedChoice) -> FeedChoice:
+        """Name the audience as the summaries of items do, however it was typed."""
+        view = self._people.view
+        return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
     async def atom(self, chosen: Chosen, address: Address, *, url: str | None = None) -> tuple[bytes, int]:
         """Write a feed, and count its entries. `address`: where contents lie; `url`: where the feed does."""

@@ -100,7 +100,7 @@ class OwnFeeds:
         """
         choice = await self._choice(secret)
         found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)
-        if not may_have(choice, found.audience):
+        if not may_have(self._writer.labelled(choice), found.audience):
             raise _unknown()
         return await self._writer.items.payload(found.id, timeout_s=_CONTENT_SECONDS, first=first, last=last)
 

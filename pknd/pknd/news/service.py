@@ -37,6 +37,7 @@ from pknd.store.index.index import query_languages
 from pknd.store.news import Unseen, count_unseen, last_look, mark_seen, unseen
 from pknd.store.records import get_row, versions
 from pknd.store.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.trust.audiences import find_audience
 from pknd.trust.view import CurrentView, PeopleView
 
 _PATIENCE_SECONDS = 2.0
@@ -60,17 +61,19 @@ class NewsFeed:
         self._holders = holders
         self._config = config
 
-    async def news(self, *, limit: int, bundled: bool) -> News:
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News:
         """List the news; they stay news until they are marked as seen."""
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
-        return await self._told(limit, bundled, after=0)
+        return await self._told(limit, bundled, circle, after=0)
 
-    async def follow(self, *, limit: int, bundled: bool) -> AsyncGenerator[News, None]:
+    async def follow(
+        self, *, limit: int, bundled: bool, circle: str | None = None
+    ) -> AsyncGenerator[News, None]:
         """Give the news, even if there are none, and then each new one."""
         something = asyncio.Event()
         self._gatherer.add_follower(something)
         try:
-            news = await self.news(limit=limit, bundled=bundled)
+            news = await self.news(limit=limit, bundled=bundled, circle=circle)
             yield news
             after = news.upto
             people_after = _latest(news, 0)
@@ -79,7 +82,7 @@ class NewsFeed:
                     await something.wait()
                     something.clear()
                     await asyncio.sleep(_GATHER_SECONDS)
-                news = await self._told(limit, bundled, after=after, people_after=people_after)
+                news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
                 if news.lines or news.trusting or news.joined:
                     after = news.upto if news.lines else after
                     people_after = _latest(news, people_after)
@@ -87,12 +90,12 @@ class NewsFeed:
         finally:
             self._gatherer.remove_follower(something)
 
-    async def seen(self, upto: int) -> Seen:
+    async def seen(self, upto: int, circle: str | None = None) -> Seen:
         """Mark the news up to this number as seen."""
-        now = self._env.now()
+        now, audience = self._env.now(), self._audience(circle)
 
         def work(db: sqlite3.Connection) -> Seen:
-            mark_seen(db, upto=upto, now=now)
+            mark_seen(db, upto=upto, now=now, audience=audience)
             return Seen(count_unseen(db, now=now), now)
 
         return await self._env.store.write(work)
@@ -192,17 +195,24 @@ class NewsFeed:
     def _langs(self, db: sqlite3.Connection) -> set[str]:
         return query_languages(db, self._config.config.lang)
 
-    async def _told(self, limit: int, bundled: bool, *, after: int, people_after: int = 0) -> News:
+    def _audience(self, circle: str | None) -> str | None:
+        return None if circle is None else find_audience(self._people.view, circle)
+
+    async def _told(
+        self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
+    ) -> News:
         view, holders, now = self._people.view, self._holders(), self._env.now()
 
         def work(db: sqlite3.Connection) -> News:
-            found = unseen(db, now=now, after=after)
+            found = unseen(db, now=now, after=after, audience=self._audience(circle))
             told = lines_of(
                 [one.piece for one in found], limit=limit, bundle_above=BUNDLE_ABOVE if bundled else None
             )
             by_seq = {one.piece.seq: one for one in found}
             lines = [_line(db, by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
             looked = last_look(db)
+            if circle is not None:
+                return News(tuple(lines), len(found), told.left, told.upto, looked)
             since = max(looked or 0, people_after)
             trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
             return News(tuple(lines), len(found), told.left, told.upto, looked, trusting, joined)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from unicodedata import normalize
 
 from pkn_protocol.control.circles import Circle, CircleMember, CircleRequest, Circles
@@ -26,11 +27,9 @@ from pknd.people.references import find_person
 from pknd.people.service import People
 from pknd.store.circles import choose_circle, items_in, rosters
 from pknd.store.people import holder_of_petname
-from pknd.trust.audiences import circle_label, find_circle
+from pknd.trust.audiences import RESERVED, circle_label, circles_called, find_circle
 from pknd.trust.named_circles import next_number, write_roster
 from pknd.trust.view import PeopleView
-
-_RESERVED = frozenset({"trusted", "public", "private", "sealed", "everybody", "me", "self", "you"})
 
 
 class NamedCircles:
@@ -45,7 +44,7 @@ class NamedCircles:
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Circles:
-            known = [*view.circles.values(), *view.offered.values()]
+            known = [*view.circles.values(), *(one for one in view.offered.values() if one.owner != view.me)]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
             return Circles(tuple(_shown(db, view, one) for one in known))
 
@@ -86,9 +85,10 @@ class NamedCircles:
 
         def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
             for person in people:
-                if person in circle.people:
+                gains_past = request.past and circle.last.members.get(person, 0) > 0
+                if person in circle.people and not gains_past:
                     raise self._conflict(f"{self._called(person)} is already in {circle.name}")
-            _check_number(len(circle.members) + len(people))
+            _check_number(len(circle.members.union(people)))
             first = 0 if request.past else next_number(circle)
             return {**circle.last.members, **dict.fromkeys(people, first)}
 
@@ -110,7 +110,7 @@ class NamedCircles:
             return {one: first for one, first in circle.last.members.items() if one not in people}
 
         found = await self._change_members(ref, request.people, members, begin=True)
-        return _with_warning(found, "who was removed gets nothing new, and keeps what they have")
+        return _with_warning(found, "they get nothing new, and keep what they have")
 
     async def delete(self, ref: str) -> Circle:
         """Remove everybody from an own circle, and the circle from the list."""
@@ -136,7 +136,8 @@ class NamedCircles:
     async def join(self, ref: str) -> Circle:
         """Be in a circle again, or in one of somebody whom the user does not trust."""
         view = self._people.view
-        return await self._choose(find_circle(view, ref, view.offered), is_in=True)
+        known = view.offered if circles_called(view.offered, view, ref) else view.circles
+        return await self._choose(find_circle(view, ref, known), is_in=True)
 
     async def _choose(self, circle: NamedCircle, *, is_in: bool) -> Circle:
         def work(db: sqlite3.Connection) -> list[Record]:
@@ -198,7 +199,7 @@ def _checked_name(typed: str) -> str:
             f"{typed[:80]!r} cannot be the name of a circle",
             f"choose a short name without a slash; it has at most {CIRCLE_NAME_BYTES} bytes",
         )
-    if name.casefold() in _RESERVED or name.startswith(("did:", "z6Mk")):
+    if name.casefold() in RESERVED or name.startswith(("did:", "z6Mk")):
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means something else", "choose another name")
     return name
 
@@ -221,7 +222,11 @@ def _found(db: sqlite3.Connection, view: PeopleView, refs: Sequence[str]) -> lis
     found = list(dict.fromkeys(find_person(db, view, ref) for ref in refs))
     for person in found:
         if person == view.me:
-            raise DomainError(ErrorCode.CONFLICT, "you are in your own circles anyway", "name other people")
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                "you cannot add or remove yourself",
+                "name other people, or delete the circle",
+            )
         if view.trust(person) is Trust.BLOCKED:
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -246,8 +251,7 @@ def _shown(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Cir
         name, claimed = view.name(person)
         return CircleMember(did_key(person), name, claimed, past)
 
-    first = min(circle.epochs.values())
-    members = [member(one, past=since <= first) for one, since in circle.last.members.items()]
+    members = [member(one, past=since == 0) for one, since in circle.last.members.items()]
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),
@@ -259,6 +263,4 @@ def _shown(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Cir
 
 
 def _with_warning(circle: Circle, text: str) -> Circle:
-    return Circle(
-        circle.name, circle.owner, circle.mine, circle.joined, circle.members, circle.items, (text,)
-    )
+    return replace(circle, warnings=(text,))

@@ -12,6 +12,7 @@ from pkn_protocol.control.people import Person, Readable, Trust
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record, Vouch
+from pkn_protocol.records.rosters import name_in
 from pknd.authoring.publisher import Publisher
 from pknd.environment import Environment
 from pknd.errors import DomainError
@@ -42,7 +43,7 @@ from pknd.trust.circles import (
     members_changed,
     write_grants,
 )
-from pknd.trust.named_circles import write_roster
+from pknd.trust.named_circles import admit_devices, remove_from_circles
 from pknd.trust.renewal import renew_circles, renewals_due
 from pknd.trust.view import PeopleView, read_view
 
@@ -175,16 +176,18 @@ class People:
         author = await self._found(ref)
         self._not_me(author, "block")
         petname = self.view.petname(author)
+        grants: list[Record] = []
 
         def work(db: sqlite3.Connection) -> None:
             set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
             members_changed(db, self._env)
+            # Other members would go on giving them what the user writes there.
+            grants[:] = remove_from_circles(db, self._env, author)
             # What they claim of themselves stays, so that the list of blocked people can be read.
             remove_author(db, author, keep_standing=True)
 
         withdrawn = await self._write_with_vouch(author, work)
-        await self.refresh()
-        await self._tell()
+        await self.circles_changed(grants)
         return replace(await self._shown(author), vouch_withdrawn=withdrawn)
 
     async def unblock(self, ref: str) -> Person:
@@ -235,11 +238,10 @@ class People:
         learns that the user trusts them.
         """
         env, members = self._env, self.view.readers(circle)
-        named = self.view.circles.get(circle)
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            if named is not None:
-                return write_roster(db, env, named.name, named.last.members, begin=False)
+            if name_in(circle) is not None:
+                return admit_devices(db, env, circle)
             if known_epoch(db, env.keys.author, circle) is None:
                 return current_epoch(db, env, circle, members)[1]
             return write_grants(db, env, circle, members)

@@ -23,6 +23,8 @@ from pknd.errors import DomainError
 from pknd.people.references import find_person
 from pknd.store.records import Filter
 from pknd.store.retract import retraction_against, retraction_of
+from pknd.trust.audiences import find_audience
+from pknd.trust.circles import PUBLIC
 from pknd.trust.view import PeopleView
 
 
@@ -57,7 +59,7 @@ def wanted_by(
         next(iter(authors), None),
         next(iter(kinds), None),
         max(times, default=None),
-        None,
+        None if request.circle is None else find_audience(view, request.circle),
         now,
     )
 
@@ -70,6 +72,7 @@ def admits(wanted: Filter, record: Record) -> bool:
     tags = {tag.casefold() for tag in item.tags}
     return (
         (wanted.author is None or record.author == wanted.author)
+        and wanted.audience in (None, record.audience or PUBLIC)
         and (wanted.kind is None or record.kind == wanted.kind)
         and (wanted.since is None or record.time >= wanted.since)
         and record.time <= wanted.now + MOST_AHEAD_MS

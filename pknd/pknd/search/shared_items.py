@@ -15,7 +15,7 @@ from pknd.channel.fetching import fetch_records
 from pknd.channel.peer_link import LinkClosed, PeerLink
 from pknd.environment import Environment
 from pknd.store.batch import Arrival, ingest_many
-from pknd.store.records import BY_NEAR, ITEM_KIND_LIST, decoded
+from pknd.store.records import BY_NEAR, IN_CIRCLE, ITEM_KIND_LIST, decoded
 from pknd.trust.view import CurrentView
 
 _TIMEOUT_S = 30.0
@@ -47,7 +47,7 @@ class SharedItems:
     async def met(self, link: PeerLink) -> None:
         """Fetch what a person shared, or learn that it was retracted."""
         author = link.peer.author
-        if author in self._people.view.distances:
+        if author in self._people.view.neighbours:
             await self._fetch(link, await self._env.store.read(lambda db: _shared_by(db, author)))
 
     async def _fetch(self, link: PeerLink, shares: Sequence[Share]) -> None:
@@ -96,8 +96,8 @@ def _shared_by(db: sqlite3.Connection, author: bytes) -> list[Share]:
 
 def _shares(db: sqlite3.Connection, condition: str, *values: object) -> list[Share]:
     rows = db.execute(
-        f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_NEAR} AND {condition}"  # noqa: S608
-        " ORDER BY time DESC LIMIT ?",
+        f"SELECT block FROM record WHERE kind = 'share' AND shown AND ({BY_NEAR} OR {IN_CIRCLE})"  # noqa: S608
+        f" AND {condition} ORDER BY time DESC LIMIT ?",
         (*values, _MOST),
     )
     return [body for (block,) in rows if isinstance(body := decoded(block).body, Share)]

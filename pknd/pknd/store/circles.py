@@ -96,10 +96,11 @@ def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
-    """The grants of an epoch that no other one replaces, oldest first."""
+    """The grants of an epoch that their author has not replaced, oldest first."""
     rows = db.execute(
         "SELECT block FROM record WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
-        " AND NOT EXISTS (SELECT 1 FROM replaced WHERE old = record.id) ORDER BY time, id",
+        " AND NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
+        "  WHERE old = record.id AND later.author = record.author) ORDER BY time, id",
         (tag, author),
     )
     return [decoded(block) for (block,) in rows]

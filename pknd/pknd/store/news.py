@@ -20,6 +20,8 @@ MOST_NEWS = 10_000
 """Items that are kept as news; of somebody who never looks at them the oldest are dropped."""
 _LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
+_FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
+"""SQL for records of one audience, or without a value of any."""
 _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # What a person published is news while the user trusts them. A remark, or an item made of the user's, is news
 # while its author, or a person who passes it on, is within the horizon. In a circle all members are told. A
@@ -87,15 +89,15 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         _forget_matches(db)
 
 
-def unseen(db: sqlite3.Connection, *, now: int, after: int = 0) -> list[Unseen]:
+def unseen(db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None) -> list[Unseen]:
     """News that may be shown at `now` (ms), in the order of arrival, from beyond the number `after`."""
     clause, values = _visible(now)
     rows = db.execute(
         "SELECT news.seq, record.rowid, record.author, record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED}"
         f" FROM news JOIN record ON record.rowid = news.record WHERE news.seq > ?"
-        f" AND {clause} AND {_TOLD} ORDER BY news.seq",
-        (after, *values),
+        f" AND {clause} AND {_TOLD} AND {_FOR} ORDER BY news.seq",
+        (after, *values, audience),
     ).fetchall()
     names: dict[int, list[str]] = defaultdict(list)
     for record, name in db.execute(
@@ -136,15 +138,16 @@ def _visible(now: int) -> tuple[str, list[object]]:
     return f"(({items}) OR ({remarks}{shown})))", [*values, now, now + MOST_AHEAD_MS, *more]
 
 
-def mark_seen(db: sqlite3.Connection, *, upto: int, now: int) -> None:
+def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | None = None) -> None:
     """News up to this number were looked at; not what is hidden until its time has come."""
     db.execute(
-        "DELETE FROM news WHERE seq <= ?"
-        " AND NOT EXISTS (SELECT 1 FROM record WHERE rowid = news.record AND time > ?)",
-        (upto, now + MOST_AHEAD_MS),
+        "DELETE FROM news WHERE seq <= ?"  # noqa: S608
+        f" AND EXISTS (SELECT 1 FROM record WHERE rowid = news.record AND time <= ? AND {_FOR})",
+        (upto, now + MOST_AHEAD_MS, audience),
     )
     _forget_matches(db)
-    put_setting(db, _LOOKED, str(now).encode("ascii"))
+    if audience is None:
+        put_setting(db, _LOOKED, str(now).encode("ascii"))
 
 
 def last_look(db: sqlite3.Connection) -> int | None:

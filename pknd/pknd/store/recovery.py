@@ -79,10 +79,14 @@ def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
 
 
 def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
-    """The opinions and the keys of the trusted circle, each in a steady order, the newest first."""
+    """The opinions and the keys, each in a steady order, the newest first.
+
+    The keys are those of the trusted circle and of circles of one. Members give back those of named circles.
+    """
     people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
     epochs = db.execute(
-        "SELECT secret, circle, made FROM epoch WHERE author = ? AND circle = ? ORDER BY made DESC, tag",
+        "SELECT secret, circle, made FROM epoch WHERE author = ? AND (circle = ? OR circle LIKE 'did:key:%')"
+        " ORDER BY made DESC, tag",
         (me, _CIRCLE),
     )
     return SelfState(

@@ -75,6 +75,8 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
         " AND remark.author IN (SELECT author FROM person WHERE trust = 'trusted')"
         " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
         f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}) AND item.audience IS NOT NULL"
+        # Members of a named circle write into it themselves.
+        " AND NOT instr(item.audience, '/')"
         " AND NOT EXISTS (SELECT 1 FROM record AS passed"
         "  WHERE passed.inner = remark.rowid AND passed.kind = :relayed AND passed.author = :me)"
         # Retractions that were passed on stand for the remarks that are gone.

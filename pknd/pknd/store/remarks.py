@@ -19,7 +19,7 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
 from pkn_protocol.records.relayed import SAID_KINDS
-from pknd.store.records import BY_NEAR, COLUMNS, Held, get_row, held_of_row
+from pknd.store.records import BY_NEAR, COLUMNS, IN_CIRCLE, Held, get_row, held_of_row
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, in the words of the partial index on them."""
@@ -127,9 +127,9 @@ def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) 
 
 @dataclass(frozen=True, slots=True)
 class Remarks:
-    """The remarks on an item that count, the oldest first. Taggings and ratings are by the user and by people
-    near. `rated` is the number and the sum of the ratings; `ratings` has author and value of the newest, the
-    newest first."""
+    """The remarks on an item that count, the oldest first. Taggings and ratings are by the user, by people
+    near, and in circles. `rated` is the number and the sum of the ratings; `ratings` has author and value of
+    the newest, the newest first."""
 
     comments: tuple[Held, ...]
     shares: tuple[Held, ...]
@@ -150,7 +150,10 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
         )
         return tuple(map(held_of_row, rows))
 
-    near = f"FROM rating WHERE item = :item AND {COUNTS} AND {BY_NEAR.replace('record.', 'rating.')}"
+    near = (
+        f"FROM rating WHERE item = :item AND {COUNTS} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
+        f" OR (SELECT {IN_CIRCLE} FROM record WHERE record.rowid = rating.record))"
+    )
     count, total = db.execute(f"SELECT count(*), coalesce(sum(value), 0) {near}", values).fetchone()
     ratings = db.execute(
         f"SELECT author, value {near} ORDER BY time DESC, author LIMIT :most",
@@ -159,7 +162,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
     return Remarks(
         held("comment"),
         held("share"),
-        held("tagging", BY_NEAR),
+        held("tagging", f"({BY_NEAR} OR {IN_CIRCLE})"),
         (count, total),
         tuple((AuthorId(author), value) for author, value in ratings),
     )

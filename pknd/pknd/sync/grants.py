@@ -21,7 +21,7 @@ from pknd.store.circles import add_epoch, circles_of, latest_grants, rosters
 from pknd.store.ingest import Status, ingest
 from pknd.store.removed_devices import is_void, removal_notices, removed_at
 from pknd.trust.circles import TRUSTED, granted_devices, known_epoch
-from pknd.trust.named_circles import keys_for, take_rosters
+from pknd.trust.named_circles import farewells_for, keys_for, take_rosters
 
 
 class GrantKeeper:
@@ -54,6 +54,8 @@ class GrantKeeper:
             tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
             if tags:
                 found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
+        if view.circles or view.offered:
+            found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
         if not found:
             return []
 

@@ -26,7 +26,7 @@ from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
 from pknd.environment import Environment
 from pknd.store.batch import Arrival, ingest_many
 from pknd.store.floors import Floor, forget_below
-from pknd.store.ingest import Status
+from pknd.store.ingest import Status, scope_of
 from pknd.store.records import get
 from pknd.store.relayed import opened
 from pknd.store.rows import select_in
@@ -75,10 +75,20 @@ class Intake:
     def close(self) -> None:
         self._signatures.close()
 
-    async def take(self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool]) -> Taken:
-        """Store what is wanted and valid, in one transaction."""
+    async def take(
+        self,
+        blocks: Sequence[bytes],
+        wanted: Callable[[AuthorId], bool],
+        may_bring: Callable[[bytes, Record], bool] = lambda tag, inner: True,
+    ) -> Taken:
+        """Store what is wanted and valid, in one transaction. `may_bring` judges sealed records."""
         taken = Taken()
-        checked = await asyncio.to_thread(self._sift, blocks, wanted, taken)
+        checked: list[Arrival] = []
+        for one in await asyncio.to_thread(self._sift, blocks, wanted, taken):
+            if one.inner is None or may_bring(scope_of(one.record), one.inner):
+                checked.append(one)
+            else:
+                taken.refused.setdefault("not of this circle", []).append(one.record.id)
         if checked:
             await self._store(checked, taken)
         return taken

@@ -10,6 +10,7 @@ import itertools
 import random
 import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
@@ -35,6 +36,7 @@ from pknd.store.errors import DiskFull
 from pknd.store.floors import floors
 from pknd.store.retention import lift_floors
 from pknd.store.row_feed import RowNews
+from pknd.sync.circle_rules import may_bring
 from pknd.sync.connection import PeerConnection
 from pknd.sync.grants import GrantKeeper
 from pknd.sync.intake import Intake, Taken
@@ -133,7 +135,7 @@ class Sync:
         if packer not in view.distances:
             self._strangers.met(packer)
         wanted = (view.near | {packer}) - view.blocked
-        taken = await self._intake.take(blocks, wanted.__contains__)
+        taken = await self._intake.take(blocks, wanted.__contains__, partial(may_bring, view, packer))
         await self._note_people(taken)
         self.announce(taken.added)
         return taken
@@ -343,7 +345,8 @@ class Sync:
 
     async def _store(self, effect: e.StoreBatch, peer: PeerConnection) -> None:
         try:
-            taken = await self._intake.take(effect.blocks, effect.wanted.__contains__)
+            rule = partial(may_bring, self._people.view, peer.link.peer.author)
+            taken = await self._intake.take(effect.blocks, effect.wanted.__contains__, rule)
         except Exception as error:
             # As when the disk is full: a comparison after a while brings what was not kept.
             log.failure("sync.not_stored", error, records=len(effect.blocks))
@@ -425,13 +428,24 @@ class Sync:
         self._epochs = {epoch.key.tag: epoch for epoch in known}
         view = self._people.view
         now = self._env.now()
-        for peer in self._served.values():
-            if (peer.link.peer.author, peer.link.peer.device) in view.removed:
-                peer.put(e.Close(peer.conn, CloseCode.BLOCKED, REMOVED_BY_OWNER))
-        self._do(self._node.circles_changed(self._circles(), now))
+        circles = self._circles()
+        self._shut_out(circles)
+        self._do(self._node.circles_changed(circles, now))
         self._do(
             self._node.horizon_changed(Horizon(view.me, view.distances, view.blocked, self._floors), now)
         )
+
+    def _shut_out(self, circles: Circles) -> None:
+        """End connections to removed devices, and those with a proven circle that one side has left."""
+        for peer in self._served.values():
+            author = peer.link.peer.author
+            closed = (
+                tag for tag in self._epochs if tag not in circles or not circles[tag].may_include(author)
+            )
+            if (author, peer.link.peer.device) in self._people.view.removed:
+                peer.put(e.Close(peer.conn, CloseCode.BLOCKED, REMOVED_BY_OWNER))
+            elif any(self._node.may_see(peer.conn, tag) for tag in closed):
+                peer.put(e.Close(peer.conn, CloseCode.GOING_AWAY, "connecting again"))
 
     def _circles(self) -> Circles:
         view = self._people.view

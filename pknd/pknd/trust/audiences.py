@@ -16,7 +16,10 @@ from pknd.trust.view import PeopleView
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _ME = ("me", "self", "you")
+RESERVED = frozenset({*AUDIENCES, *_ME, "sealed", "everybody"})
+"""Words that never stand for a circle or a person, whatever others call theirs or themselves."""
 _LEAST_CHARS = 8
+_OWNER_CHARS = 14
 _USE = "use trusted, public, private, a circle or a person"
 
 
@@ -80,7 +83,7 @@ def find_audience(view: PeopleView, typed: str) -> str:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"there is no audience {text!r}",
-            _USE,
+            "join that circle first" if circles_called(view.offered, view, text) else _USE,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
 
@@ -112,24 +115,43 @@ def find_circle(view: PeopleView, typed: str, known: Mapping[str, NamedCircle] |
 
 def audience_label(view: PeopleView, audience: str) -> str:
     """An audience as the user can type it."""
+    if audience in AUDIENCES:
+        return audience
     circle = view.circles.get(audience) or view.offered.get(audience)
     if circle is not None:
         return circle_label(view, circle)
     if (member := only_member(audience)) is not None:
-        return "me" if member == view.me else view.name(member)[0]
-    return name_in(audience) or audience
+        if member == view.me:
+            return "me"
+        name: str | None = view.name(member)[0]
+    else:
+        name = name_in(audience)
+    # Faces decide by the label, and would take the item of a person called "public" for a public one.
+    return (
+        audience
+        if name is None or name.casefold() in RESERVED or circles_called(view.circles, view, name)
+        else name
+    )
 
 
 def circle_label(view: PeopleView, circle: NamedCircle) -> str:
-    """A circle's name, behind its owner's where another circle has the same name."""
-    same = [one for one in view.circles.values() if one.name.casefold() == circle.name.casefold()]
-    if circle.owner == view.me or len(same) <= 1:
+    """A circle's name, behind its owner's where the name alone means something else."""
+    meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)
+    if (
+        len(meant) == 1
+        and meant[0].id == circle.id
+        and circle.name.casefold() not in RESERVED
+        and _person(view, circle.name) is None
+    ):
         return circle.name
     return f"{_owner_name(view, circle)}/{circle.name}"
 
 
 def _owner_name(view: PeopleView, circle: NamedCircle) -> str:
-    return "me" if circle.owner == view.me else view.name(circle.owner)[0]
+    if circle.owner == view.me:
+        return "me"
+    # A claimed name may be anybody's.
+    return view.petname(circle.owner) or did_key(circle.owner).removeprefix("did:key:")[:_OWNER_CHARS]
 
 
 def _person(view: PeopleView, text: str) -> AuthorId | None:

@@ -24,12 +24,13 @@ from pkn_protocol.records.rosters import (
 from pknd.environment import Environment
 from pknd.store.circles import Epoch, add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
 from pknd.store.ingest import Status, ingest
-from pknd.store.people import device_block
+from pknd.store.people import device_block, opinions
+from pknd.store.records import get
 from pknd.store.removed_devices import is_void
-from pknd.trust.circles import begin_epoch, sign_grants
+from pknd.trust.circles import TRUSTED, begin_epoch, sign_grants
 
 MOST_CIRCLES = 256
-"""Named circles known here. Anybody can add the user to more."""
+"""Named circles known here, beyond which only trusted people can add the user to more."""
 
 
 def write_roster(
@@ -44,13 +45,15 @@ def write_roster(
     circle = named_circle(me, name)
     before = named_circles(rosters(db)).get(circle)
     held = epochs_of(db, me, circle)
-    if begin or not held or not held[0].current:
+    farewell = [] if before is None else _farewell(db, env, before, members)
+    # Any other key than that of the last roster may be known to somebody who has left since.
+    if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
         begin_epoch(db, env, circle)
         held = epochs_of(db, me, circle)
     epoch, numbers = held[0].key, {} if before is None else before.epochs
     number = numbers.get(epoch.tag, next_number(before))
     nonce = env.random_bytes(NONCE_BYTES)
-    return sign_grants(
+    return farewell + sign_grants(
         db,
         env,
         epoch,
@@ -58,8 +61,58 @@ def write_roster(
         earlier=[one.key for one in held[1:] if _may_all_read(one, numbers, members)],
         extra={ROSTER_FIELD: seal_roster(name, number, members, owner=me, epoch=epoch, nonce=nonce)},
         # The last roster counts, also if the clock was set back.
-        not_before=0 if before is None else before.last.time + 1,
+        not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
     )
+
+
+def _farewell(
+    db: sqlite3.Connection, env: Environment, circle: NamedCircle, members: Mapping[AuthorId, int]
+) -> list[Record]:
+    """End an epoch with a roster for those who leave: they cannot read the next one."""
+    last, epoch = circle.last, epoch_of(db, circle.last.tag)
+    if epoch is None or circle.members <= members.keys():
+        return []
+    staying = {one: first for one, first in last.members.items() if one in members}
+    nonce = env.random_bytes(NONCE_BYTES)
+    roster = seal_roster(last.name, last.number, staying, owner=last.owner, epoch=epoch.key, nonce=nonce)
+    return sign_grants(
+        db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
+    )
+
+
+def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
+    """Give a person the last grants of the epochs with which they left circles."""
+    known = sorted(rosters(db), key=lambda one: one.order)
+    circles = named_circles(known)
+    last = {one.circle: one for one in known if person in one.members}
+    return [
+        block
+        for name, roster in last.items()
+        if person not in circles[name].people
+        for block in _owners_grants(db, roster.owner, roster.tag)
+    ]
+
+
+def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
+    """Write the last roster of an own circle again, with boxes for new devices. Earlier programs need that.
+
+    Only the device that wrote it does. Another one may have an old roster, and would make it the newest.
+    """
+    circle = named_circles(rosters(db)).get(audience)
+    held = None if circle is None else get(db, circle.last.id)
+    if circle is None or held is None or held.record.by != env.keys.device:
+        return []
+    return write_roster(db, env, circle.name, circle.last.members, begin=False)
+
+
+def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
+    """Take a person out of all own circles; return the grants."""
+    grants: list[Record] = []
+    for circle in named_circles(rosters(db)).values():
+        if circle.owner == env.keys.author and person in circle.members:
+            staying = {one: first for one, first in circle.last.members.items() if one != person}
+            grants += write_roster(db, env, circle.name, staying, begin=True)
+    return grants
 
 
 def next_number(circle: NamedCircle | None) -> int:
@@ -94,10 +147,12 @@ def take_rosters(
     for record, _ in given:
         if isinstance(record.body, Device) and record.author in owners:
             ingest(db, record, now=now)
+    welcome = {me, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
     new = False
     for record, roster in found:
         circle = circles[roster.circle]
-        if me not in circle.people or (circle.id not in known and len(known) >= MOST_CIRCLES):
+        has_room = circle.owner in welcome or len(circles) <= MOST_CIRCLES
+        if circle.id not in known and not (me in circle.people and has_room):
             continue
         if ingest(db, record, now=now).status not in (Status.ADDED, Status.KNOWN):
             continue
@@ -116,18 +171,18 @@ def keys_for(
     Each comes in a grant for this device alone, with what is needed to check it: the owner's last grant of
     the epoch, and the record of the device that signed that.
     """
-    vouched: set[bytes] = set()
     for tag in tags:
-        epoch, grants = epoch_of(db, tag), latest_grants(db, circle.owner, tag)
-        if epoch is None or not grants:
-            continue
-        for grant in grants:
-            block = device_block(db, grant.by)
-            if block is not None and block not in vouched:
-                vouched.add(block)
-                yield block
-            yield grant.block
-        yield _for_device(env, epoch.key, circle.owner, device).block
+        epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))
+        if epoch is not None and grants:
+            yield from grants
+            yield _for_device(env, epoch.key, circle.owner, device).block
+
+
+def _owners_grants(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
+    for grant in latest_grants(db, owner, tag):
+        if (block := device_block(db, grant.by)) is not None:
+            yield block
+        yield grant.block
 
 
 def _for_device(env: Environment, epoch: EpochKey, owner: AuthorId, device: DeviceId) -> Record:

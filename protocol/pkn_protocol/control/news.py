@@ -97,7 +97,10 @@ class News:
 
 @dataclass(frozen=True, slots=True)
 class SeenRequest:
+    """With `circle` all other news stay."""
+
     upto: int
+    circle: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

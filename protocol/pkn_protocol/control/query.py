@@ -27,7 +27,7 @@ class Scope(StrEnum):
 @dataclass(frozen=True, slots=True)
 class QueryRequest:
     """`query` as typed: words, "a phrase", -without; `since` in ms since the epoch. `each`: copies and
-    cuttings of one text are results of their own."""
+    cuttings of one text are results of their own. `circle`: only items for this audience."""
 
     query: str
     tags: tuple[str, ...] = ()
@@ -39,6 +39,7 @@ class QueryRequest:
     explain: bool = False
     each: bool = False
     timeout_ms: int = DEFAULT_TIMEOUT_MS
+    circle: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

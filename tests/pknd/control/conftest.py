@@ -134,11 +134,13 @@ class ScriptedServices:
         await self._script.pause()
         yield QueryUpdate(QueryResult(request.query, True, 1, 1, 1, 2.5, ()), final=True)
 
-    async def news(self, *, limit: int, bundled: bool) -> News:
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News:
         self._script.asked.append(("news", limit, bundled))
         return News((), 0, 0, 0)
 
-    async def follow(self, *, limit: int, bundled: bool) -> AsyncGenerator[News, None]:
+    async def follow(
+        self, *, limit: int, bundled: bool, circle: str | None = None
+    ) -> AsyncGenerator[News, None]:
         self._script.asked.append(("follow", limit, bundled))
         try:
             yield News((), 0, 0, 0)
@@ -147,7 +149,7 @@ class ScriptedServices:
         finally:
             self._script.ended.set()
 
-    async def seen(self, upto: int) -> Seen:
+    async def seen(self, upto: int, circle: str | None = None) -> Seen:
         self._script.asked.append(upto)
         return Seen(0, 1)
 

@@ -1,0 +1,141 @@
+"""Members of a circle who come and go, and an owner who loses her machine."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.control.remarks import ShareRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.circles import seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.model import Item
+from pknd.daemon import Daemon
+from pknd.errors import DomainError
+from tests.e2e.inside import Inside, until, until_so
+from tests.e2e.test_not_for_others import dial, titles
+from tests.e2e.test_stolen_machine import (
+    befriend,
+    keys_at,
+    note,
+    type_words,
+    until_state_is_kept,
+    until_titles,
+)
+
+
+async def news(daemon: Daemon, circle: str | None = None) -> set[str]:
+    return {
+        line.item.title for line in (await daemon.news.news(limit=20, bundled=False, circle=circle)).lines
+    }
+
+
+async def test_members_come_and_go(tmp_path: Path) -> None:
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with anna.running() as a, bruno.running() as b, chiara.running() as c:
+        await befriend(anna, bruno)
+        await befriend(anna, chiara)
+        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        await note(anna, "Early", "garden")
+        await a.circles.add("garden", CircleRequest(("Chiara",)))
+        await note(anna, "Later", "garden")
+        await until_titles({"Later"}, chiara)
+        await a.circles.add("garden", CircleRequest(("Chiara",), past=True))
+        await until_titles({"Early", "Later"}, bruno, chiara)
+        own = await note(bruno, "Weeds", "garden")
+        await until_titles({"Early", "Later", "Weeds"}, anna, chiara)
+
+        [garden] = a.people.view.circles
+        old_key = await b.publisher.epoch(garden)
+        await a.circles.remove("garden", CircleRequest(("Bruno",)))
+        await note(anna, "Without him", "garden")
+        await until("Bruno to learn it", lambda: not b.people.view.circles)
+        await until("the note", lambda: "Without him" in titles(chiara))
+        assert (await a.publisher.epoch(garden)).tag not in keys_at(bruno)
+        with pytest.raises(DomainError, match="no audience"):
+            await note(bruno, "Still here", "garden")
+        keys = bruno.env.keys
+        late = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=bruno.now(),
+            kind="note",
+            body=Item("Late"),
+            audience=garden,
+        )
+        for epoch in (old_key, await b.publisher.epoch("trusted")):
+            sealed = seal_record(late, epoch=epoch, key=keys.device_key, nonce=bytes(24))
+            assert list((await a.sync.take_packed([sealed.block], keys.author)).refused) == [
+                "not of this circle"
+            ]
+        await b.items.retract(own)
+        assert titles(bruno) == {"Early", "Later"}
+
+        await a.circles.add("garden", CircleRequest(("Bruno",)))
+        await until("Bruno to be back", lambda: bool(b.people.view.circles))
+        await a.people.block("Bruno")
+        assert [one.name for one in (await a.circles.circle("garden")).members] == ["Chiara"]
+        with pytest.raises(DomainError, match="already have a circle"):
+            await a.circles.new("Garden", CircleRequest())
+        with pytest.raises(DomainError, match="remove yourself"):
+            await a.circles.remove("garden", CircleRequest(("me",)))
+        await a.circles.delete("garden")
+        await until("Chiara to learn it", lambda: not c.people.view.circles)
+
+
+async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(tmp_path: Path) -> None:
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with anna.running() as a, bruno.running() as b, chiara.running() as c:
+        await befriend(anna, bruno)
+        await befriend(anna, chiara)
+        await a.circles.new("garden", CircleRequest(("Bruno", "Chiara")))
+        await until("the circle", lambda: bool(b.people.view.circles))
+        inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
+        await until_so("both news", lambda: news(c), {"Inside", "Outside"})
+        updates = [one async for one in c.queries.query(QueryRequest("text", circle="garden"))]
+        assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
+        assert await news(c, "garden") == {"Inside"}
+        await c.news.seen((await c.news.news(limit=20, bundled=False)).upto, "garden")
+        assert await news(c) == {"Outside"}
+
+        await c.remarks.rate(inside, 5)
+        assert (await c.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
+        await until_so("rating and share", lambda: news(b, "garden"), {"Inside", "Outside"})
+        assert (await b.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
+
+
+async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
+    anna, again, bruno = (Inside(name, tmp_path) for name in ("Anna", "Again", "Bruno"))
+    written = {"garden", "choir", "Bruno", "Anna"}
+    async with bruno.running() as b:
+        async with anna.running() as a:
+            await befriend(anna, bruno)
+            await a.circles.new("garden", CircleRequest(("Bruno",)))
+            await b.circles.new("choir", CircleRequest(("Anna",)))
+            await until("both circles", lambda: len(a.people.view.circles) == 2)
+            for audience in written:
+                await note(bruno if audience == "Anna" else anna, audience, audience)
+            await until_titles(written, bruno)
+            await until_state_is_kept(anna, bruno)
+        type_words(again, anna)
+        async with again.running() as a:
+            await dial(a, b)
+            await until_titles(written, again)
+            assert [(one.name, one.mine) for one in (await a.circles.circles()).circles] == [
+                ("choir", False),
+                ("garden", True),
+            ]
+            await note(again, "Afterwards", "garden")
+            await until_titles(written | {"Afterwards"}, bruno)
+
+
+async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_path: Path) -> None:
+    anna, other = Inside("Anna", tmp_path), Inside("Public", tmp_path)
+    async with anna.running() as a, other.running():
+        await befriend(anna, other)
+        await note(anna, "For one", "Public")
+        [item] = (await a.items.listed(ListFilter())).items
+        assert item.audience.startswith("did:key:")
