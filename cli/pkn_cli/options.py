@@ -7,6 +7,7 @@ from collections.abc import Callable
 import click
 
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
 AUDIENCES = "AUDIENCE is trusted, public, private, a circle or a person."
@@ -82,3 +83,20 @@ def _all(*options: _Decorator) -> _Decorator:
         return function
 
     return decorate
+
+
+def minutes(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
+    """Read a length of time, such as 12h."""
+    try:
+        return None if text is None else minutes_of(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error), context, parameter) from None
+
+
+addresses = click.option(
+    "--address",
+    "addresses",
+    multiple=True,
+    metavar="HOST[:PORT]",
+    help="A further address of this machine, such as that of your router; repeatable.",
+)

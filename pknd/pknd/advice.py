@@ -42,6 +42,8 @@ WORDS: Mapping[Step, str] = {
     Step.LIST_INVITATIONS: "`pkn invite list` shows your invitations",
     Step.LIST_JOINS: "`pkn join` shows those that are waiting",
     Step.LIST_DEVICES: "`pkn device list` shows your machines",
+    Step.INVITE_DEVICE: "make one on your other machine: `pkn device invite`",
+    Step.JOIN_DEVICE: "on the new machine, type `pkn up --join INVITATION`",
     Step.LIST_PEERS: "`pkn peers` shows the devices that this machine knows",
     Step.CONNECT: "`pkn connect HOST:{port}` connects to a machine by its address",
     Step.CONNECT_FROM_THERE: "run `pkn connect THIS-HOST:{port}` on the other machine",

@@ -27,6 +27,9 @@ from pknd.contents.block_provider import BlockProvider
 from pknd.contents.fetcher import Fetcher
 from pknd.contents.sketch_check import SketchCheck
 from pknd.control.server import serving
+from pknd.devices.exchange import StateExchange
+from pknd.devices.inviting import DeviceInvitations
+from pknd.devices.topics import ADDRESS
 from pknd.environment import Environment
 from pknd.exporting.bundle_in import BundleImport, WorkWithBundles
 from pknd.exporting.exports import Exports
@@ -242,7 +245,14 @@ class Daemon:
         self.recovery_writer = RecoveryWriter(env, sync.announce)
         self.remark_relay = RemarkRelay(env, people, self._announce_records)
         self.shared = SharedItems(env, people)
-        self.host = Host(env, people, {Kind.PERSON: PersonAdmission(people)})
+        self.invitations = desk = InvitationDesk(
+            env, people, lambda: own_addresses(config.config.listen.host, network.port), self.introducers
+        )
+        self.exchange = StateExchange(env, config, self._own_state_changed)
+        self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
+        self.host = Host(
+            env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
+        )
         ways = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joining(env, people, network, self.introducers, ways, reached=self.directory.reached)
         sync.on_arrival(self._arrived)
@@ -264,6 +274,7 @@ class Daemon:
             self.joining,
             reach,
             self.holding,
+            self.exchange,
             late_writes,
             self._stop,
         )
@@ -294,6 +305,7 @@ class Daemon:
             "reach": self.reach.run,
             "hold": self.holding.run,
             "join": self.joining.run,
+            "own state": self.exchange.run,
             "watch": local_network.watch,
             "maintain": upkeep.run,
             "back up": self.backups.run,
@@ -350,9 +362,6 @@ class Daemon:
         self.pages = pages = Pages(env, config, people, publisher, items)
         importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config, kept_up)
-        self.invitations = desk = InvitationDesk(
-            env, people, lambda: own_addresses(config.config.listen.host, network.port), self.introducers
-        )
         self.joins = joins = Joins(env, people, self.joining)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync)
         self.backups = backups = NightlyBackups(env, config)
@@ -387,7 +396,8 @@ class Daemon:
             circles=self.circles,
             devices=self.devices,
             device_removal=self.device_removal,
-            invitations=desk,
+            device_invitations=self.device_invitations,
+            invitations=self.invitations,
             joins=joins,
             peers=self.directory,
             config=config,
@@ -429,12 +439,21 @@ class Daemon:
         # Somebody may have joined by an invitation.
         self.gatherer.wake_followers()
 
+    async def _own_state_changed(self, topics: set[str]) -> None:
+        """Pass on a change of the state that the user's devices share."""
+        if topics != {ADDRESS}:
+            await self.people.refresh()
+            await self._people_changed()
+        if ADDRESS in topics:
+            await self.directory.recall(self.candidates)
+
     async def _config_changed(self, config: Config) -> None:
         """Pass on that a setting has changed."""
         self.backups.changed()
         self.port_mapper.look_again()
         self.holding.look_for_work()
         await self.reach.consent_changed()
+        self.exchange.look_for_changes()
         if config.name is not None:
             await self.identity.rename(config.name)
             await self.people.refresh()

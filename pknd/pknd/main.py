@@ -11,10 +11,12 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from importlib.metadata import version
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.invitations.invitation import Invitation
 from pknd import log
 from pknd.advice import in_words
 from pknd.backup.placement import finish_placing
@@ -55,6 +57,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     try:
         # Before there is a home: wrong words change nothing.
         seed = _read_words() if given.recover or given.new_key else None
+        invitation = _read_invitation() if given.join else None
         home = open_home(home_folder(given.home))
         lock = HomeLock(home.folder)
         try:
@@ -75,6 +78,8 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
                 home=home.folder,
                 pid=os.getpid(),
             )
+            if invitation is not None:
+                _join(home, invitation)
             _remember_start(home, _settings(given))
             asyncio.run(_supervised(run or _daemon(), config, home))
             log.event("daemon.stopped")
@@ -103,6 +108,18 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
     recover_keys(home.keys, seed, random_bytes=os.urandom, in_use=in_use, owner=owner, new_key=new_key)
 
 
+def _read_invitation() -> Invitation:
+    from pknd.devices.joining import device_invitation
+
+    return device_invitation(sys.stdin.read(_MOST_INPUT), now=time.time_ns() // 1_000_000)
+
+
+def _join(home: Home, invitation: Invitation) -> None:
+    from pknd.devices.joining import DeviceJoin
+
+    asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
+
+
 def _daemon() -> Run:
     # Modules are no garbage.
     gc.disable()
@@ -129,7 +146,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--home", metavar="DIR", help="where everything is kept (default: $PKN_HOME)")
     parser.add_argument("--name", help="the name that others see")
-    parser.add_argument(
+    first = parser.add_mutually_exclusive_group()
+    first.add_argument(
+        "--join",
+        action="store_true",
+        help="read an invitation of your other machine from standard input first",
+    )
+    first.add_argument(
         "--recover", action="store_true", help="read your 24 recovery words from standard input first"
     )
     parser.add_argument("--new-key", action="store_true", help="as --recover, and replace the device key")

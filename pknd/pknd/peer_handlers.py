@@ -7,15 +7,18 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.people import Trust
+from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pknd.channel.link import Link, LinkEnd
 from pknd.contents.block_provider import BlockProvider
 from pknd.contents.fetcher import Fetcher
+from pknd.devices.exchange import StateExchange
 from pknd.environment import Environment
 from pknd.invitations.admission import Host
-from pknd.invitations.joining import Joining
+from pknd.invitations.joining import ANSWER_SECONDS, Joining
 from pknd.loops import LateWrites
 from pknd.peers.clocks import Clocks
 from pknd.peers.conduct import Conduct
@@ -52,6 +55,7 @@ class PeerHandlers:
     joining: Joining
     reach: Reach
     holding: Holding
+    exchange: StateExchange
     late_writes: LateWrites
     stop: asyncio.Event
 
@@ -72,6 +76,11 @@ class PeerHandlers:
         self.clocks.told(device, time_ms)
 
     async def serve(self, link: Link) -> None:
+        if link.peer.agent.startswith(GUEST_AGENT):
+            # Its keys serve for one request. It is no person to list, and no peer to dial again.
+            await asyncio.sleep(ANSWER_SECONDS)
+            await link.close(CloseCode.GOING_AWAY, "the time to join is over")
+            return
         self.candidates.met(link.peer.device, link.peer.author)
         self.dialer.met(link.peer.device)
         self.reach.met(link)
@@ -80,11 +89,15 @@ class PeerHandlers:
         self.fetcher.look_for_work()
         self.late_writes.begin(self.shared.met(link))
         self.joining.met(link)
-        await self.sync.serve(link)
+        async with self.exchange.serving(link):
+            await self.sync.serve(link)
 
     async def message(self, link: Link, message: m.Message) -> None:
         if isinstance(message, m.Seek | m.Present):
             self.reach.receive(link, message)
+            return
+        if isinstance(message, m.Own):
+            await self.exchange.receive(link, message)
             return
         if isinstance(message, m.Compare):
             self.clocks.compared(link.peer.device, message.at)

@@ -14,7 +14,7 @@ from typing import Protocol
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
-from pkn_protocol.control.devices import OwnDevice, OwnDevices
+from pkn_protocol.control.devices import InviteDeviceRequest, OwnDevice, OwnDevices
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
 from pkn_protocol.control.exporting import (
     BundleRequest,
@@ -319,6 +319,10 @@ class DevicesService(Protocol):
     async def rename_device(self, ref: str, name: str) -> OwnDevice: ...
 
 
+class DeviceInvitationsService(Protocol):
+    async def invite_device(self, request: InviteDeviceRequest) -> Invitation: ...
+
+
 class InvitationsService(Protocol):
     async def invite(self, request: InviteRequest) -> Invitation: ...
 
@@ -396,6 +400,7 @@ class Services:
     circles: CirclesService
     devices: DevicesService
     device_removal: DeviceRemovalService
+    device_invitations: DeviceInvitationsService
     invitations: InvitationsService
     joins: JoinsService
     peers: PeersService

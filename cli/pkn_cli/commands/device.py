@@ -4,21 +4,58 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.commands.device_remove import remove
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
+from pkn_cli.words import with_words
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.devices import OwnDevice, OwnDevices, RenameDeviceRequest
+from pkn_protocol.control.devices import InviteDeviceRequest, OwnDevice, OwnDevices, RenameDeviceRequest
+from pkn_protocol.control.invitations import Invitation
 
 
 @click.group("device", cls=DefaultGroup, default="list")
 def device() -> None:
     """Use pkn on several machines of your own."""
+
+
+@command(
+    "invite", prints="the invitation, and on a terminal also its QR code.", examples=["pkn device invite"]
+)
+@click.option(
+    "--expires",
+    "minutes",
+    callback=options.minutes,
+    metavar="TIME",
+    help="Let it expire after 10min, 12h or 2d (default 1h).",
+)
+@options.addresses
+def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
+    """Make an invitation for another machine of yours.
+
+    On that machine, type pkn up --join with it while your daemon runs here. It then has your items, private
+    ones too, your people, circles, saved questions and settings. Both machines stay in step.
+
+    The invitation works once. The machine that uses it acts as you, so give it to nobody else. If the secret
+    of your identity is off this machine, the command asks for your 24 recovery words, or reads them from
+    standard input. Undo: pkn invite remove.
+    """
+    path = path_of("devices", "invitations")
+    reply = with_words(
+        lambda words: app.client.ask(
+            "POST", path, body=to_json(InviteDeviceRequest(minutes, addresses, words))
+        )
+    )
+    if app.json:
+        app.print_json(reply)
+    else:
+        print_invitation(app, read(Invitation, reply))
 
 
 @command("list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"])
@@ -63,7 +100,7 @@ def rename(app: App, ref: str, name: str) -> None:
     app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
 
 
-for _subcommand in (list_devices, rename, remove):
+for _subcommand in (invite, list_devices, rename, remove):
     device.add_command(_subcommand)
 
 COMMAND = device

@@ -18,14 +18,6 @@ from pkn_cli.reading import read
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import Invitation, Invitations, InvitationState, InviteRequest
-from pkn_protocol.control.moments import minutes_of
-
-
-def _minutes(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
-    try:
-        return None if text is None else minutes_of(text)
-    except ValueError as error:
-        raise click.BadParameter(str(error), context, parameter) from None
 
 
 @click.group("invite", cls=DefaultGroup, default="new")
@@ -44,18 +36,12 @@ def invite() -> None:
 @click.option(
     "--expires",
     "minutes",
-    callback=_minutes,
+    callback=options.minutes,
     metavar="TIME",
     help="Let it expire after 30min, 12h, 7d or 2w (default 7d).",
 )
 @options.petname
-@click.option(
-    "--address",
-    "addresses",
-    multiple=True,
-    metavar="HOST[:PORT]",
-    help="A further address of this machine, such as that of your router; repeatable.",
-)
+@options.addresses
 def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, ...]) -> None:
     """Make an invitation for one person.
 

@@ -17,13 +17,14 @@ from pkn_cli.output.terminal import can_ask
 from pkn_cli.reading import read
 from pkn_cli.starting import start_daemon
 from pkn_cli.words import asked_words
+from pkn_protocol.control.invitations import Invitations
 from pkn_protocol.control.status import Identity, Status
 
 
 @command(
     "up",
     prints="your name, the address of your daemon, and what to do next.",
-    examples=["pkn up --name Ada", "pkn up --recover"],
+    examples=["pkn up --name Ada", "pkn up --join INVITATION", "pkn up --recover"],
 )
 @click.option("--name", metavar="NAME", help="Name that others see; the first start asks for it.")
 @click.option(
@@ -36,17 +37,39 @@ from pkn_protocol.control.status import Identity, Status
 @click.option(
     "--new-key", is_flag=True, help="Like --recover, for a home whose device key is stolen or removed."
 )
-def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: bool, new_key: bool) -> None:
+@click.option(
+    "--join",
+    "invitation",
+    metavar="INVITATION",
+    help="Become a further machine of yours; - reads standard input.",
+)
+def up(
+    app: App,
+    name: str | None,
+    listen: str | None,
+    no_mdns: bool,
+    recover: bool,
+    new_key: bool,
+    invitation: str | None,
+) -> None:
     """Start your daemon in the background.
 
     The command returns when the daemon answers. If it is already running, nothing changes. --listen and
     --no-mdns apply until it stops; pkn config set listen and pkn config set mdns keep them.
+
+    --join is for a second machine. pkn device invite on the first one prints the invitation. Your name,
+    items, people and settings then come from there. A copy of your home gets a key of its own by it.
 
     --recover is for a new machine, after the loss of the old one. It asks for your 24 recovery words, or
     reads them from standard input. Then connect to a friend. Your name, the people you trust, and your items
     for everybody and for trusted people come back from there. Private items come back only from a backup: pkn
     restore.
     """
+    if invitation is not None and (recover or new_key or name is not None):
+        raise click.UsageError(
+            "--join takes your identity from the other machine: leave out --name, --recover and --new-key",
+            click.get_current_context(),
+        )
     options = _options(name, listen, no_mdns)
     if new_key:
         recover, options = True, [*options, "--new-key"]
@@ -57,6 +80,8 @@ def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: b
     if status is not None:
         if new_key:
             raise Failure("conflict", "pknd is running", f"stop it first: {app.typed('down')}")
+        if invitation is not None:
+            raise _not_joined(app, invitation)
         if recover:
             raise Failure(
                 "conflict",
@@ -73,11 +98,33 @@ def up(app: App, name: str | None, listen: str | None, no_mdns: bool, recover: b
     if recover:
         _recover(app, options)
         return
+    if invitation is not None:
+        _join(app, options, sys.stdin.read() if invitation == "-" else invitation)
+        return
     if name is None and _is_new(app.home):
         options += ["--name", _asked_name(app)]
     with StatusLine("pknd is starting", enabled=not app.json):
         status, ours = start_daemon(app, options)
     _show(app, status, started=ours)
+
+
+def _join(app: App, options: list[str], invitation: str) -> None:
+    with StatusLine("joining your other machine", enabled=not app.json):
+        status, _ = start_daemon(app, [*options, "--join"], words=invitation)
+    _show(app, status, started=True, joined=True)
+    app.note("this machine has joined; your items, people and settings are on their way")
+
+
+def _not_joined(app: App, invitation: str) -> Failure:
+    """Say why a running daemon cannot join."""
+    made = read(Invitations, app.client.get(path_of("invitations"))).invitations
+    if any(one.invitation in invitation.upper() for one in made):
+        return Failure("conflict", "this machine made this invitation", "use it on the new machine")
+    return Failure(
+        "conflict",
+        f"pknd is already running in {app.home}",
+        f"name a new home with --home; if this one is a copy of yours, stop it first: {app.typed('down')}",
+    )
 
 
 def _recover(app: App, options: list[str]) -> None:
@@ -140,7 +187,7 @@ def _asked_name(app: App) -> str:
     return name
 
 
-def _show(app: App, status: JsonObject, *, started: bool) -> None:
+def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) -> None:
     if app.json:
         app.print_json({**status, "started": started})
         return
@@ -150,7 +197,9 @@ def _show(app: App, status: JsonObject, *, started: bool) -> None:
     app.say(f"{you} ({harmless(identity.fingerprint)})")
     state = "listens" if started else "is already running and listens"
     app.say(f"pknd {state} on {harmless(', '.join(about.listen)) or 'no address'}")
-    if about.items == 0:
+    if joined:
+        app.say(f"Next: {app.typed('status')} shows what has come, {app.typed('device list')} your machines")
+    elif about.items == 0:
         app.say(f"Next: {app.typed('publish FILE')} adds an item, {app.typed('peers')} shows who is near")
     else:
         app.say(f"Next: {app.typed('query WORDS')} searches, {app.typed('peers')} shows who is near")

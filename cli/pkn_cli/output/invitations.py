@@ -20,13 +20,20 @@ def print_invitation(app: App, one: Invitation) -> None:
     if one.state is not InvitationState.OPEN:
         app.say(harmless(one.invitation))
         was = "expired" if one.state is InvitationState.EXPIRED else "was used"
-        app.note(f"it {was} {ago(one.used or one.expires)}; to make another one: {app.typed('invite')}")
+        again = app.typed("device invite" if one.kind == "device" else "invite")
+        app.note(f"it {was} {ago(one.used or one.expires)}; to make another one: {again}")
         return
     code = qr_code(one.invitation, beside=_OTHER_LINES)
     for line in code:
         app.say(line)
     app.say(harmless(one.invitation))
-    app.note(f"send it to one person, who types: pkn join TEXT; it works once, until {moment(one.expires)}")
+    if one.kind == "device":
+        app.note(f"on your new machine type: pkn up --join TEXT; it works once, until {moment(one.expires)}")
+        app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
+    else:
+        app.note(
+            f"send it to one person, who types: pkn join TEXT; it works once, until {moment(one.expires)}"
+        )
     if one.local:
         app.note("only people on this machine can use it: your daemon listens on no other address")
     if not code and is_terminal(sys.stdout):

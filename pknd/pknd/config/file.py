@@ -10,7 +10,16 @@ from pathlib import Path
 import tomlkit
 
 from pkn_protocol.control.status import Setting, Settings, SettingSource
-from pknd.config.settings import SETTINGS, Config, build, known_key, parse_value, read_file, shown_value
+from pknd.config.settings import (
+    PERSONAL,
+    SETTINGS,
+    Config,
+    build,
+    known_key,
+    parse_value,
+    read_file,
+    shown_value,
+)
 from pknd.disk import sync_file, sync_path
 
 OnChange = Callable[[Config], Awaitable[None]]
@@ -57,6 +66,11 @@ class ConfigFile:
         """Put one setting back to its default, as `set`."""
         known_key(key)
         return await self._change(key, None)
+
+    def personal(self) -> dict[str, str | None]:
+        """Return the person's settings as the file has them; None for a default."""
+        file = self._file
+        return {key: shown_value(parse_value(key, file[key])) if key in file else None for key in PERSONAL}
 
     def _built(self) -> Config:
         return build(self._file | self._command_line)

@@ -303,6 +303,10 @@ SETTINGS: dict[str, SettingRule] = {
 }
 
 
+PERSONAL = ("name", "default_audience", "keep_metadata", "lang", "feed_hours", "feed_days", *RANK_SETTINGS)
+"""Settings that are the same on all machines of a person. The others belong to one machine."""
+
+
 def known_key(key: str) -> SettingRule:
     """Find the rule of a setting.
 

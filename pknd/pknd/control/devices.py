@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from pkn_protocol.control.devices import RenameDeviceRequest
+from pkn_protocol.control.devices import InviteDeviceRequest, RenameDeviceRequest
 from pknd.control.acts import Acts
 from pknd.control.replies import reply
 from pknd.control.requests import Parameters, read_shape, reference
-from pknd.services import DevicesService
+from pknd.services import DeviceInvitationsService, DevicesService
 
 
-def routes(devices: DevicesService, acts: Acts) -> list[web.RouteDef]:
+def routes(devices: DevicesService, invitations: DeviceInvitationsService, acts: Acts) -> list[web.RouteDef]:
     async def show_all(request: web.Request) -> web.StreamResponse:
         Parameters(request).done()
         return reply(await devices.devices())
@@ -20,7 +20,11 @@ def routes(devices: DevicesService, acts: Acts) -> list[web.RouteDef]:
         wanted = await read_shape(request, RenameDeviceRequest)
         return reply(await devices.rename_device(reference(request, "device"), wanted.name))
 
+    async def invite(request: web.Request) -> web.StreamResponse:
+        return reply(await invitations.invite_device(await read_shape(request, InviteDeviceRequest)), 201)
+
     return [
+        web.post("/v1/devices/invitations", acts.whole(invite)),
         web.get("/v1/devices", show_all),
         web.put("/v1/devices/{device}/name", acts.whole(rename)),
     ]

@@ -10,7 +10,7 @@ from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation
+from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation, Kind
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.environment import Environment
@@ -105,10 +105,13 @@ class Joins:
         return shape
 
     def _read(self, text: str) -> Invitation:
-        try:
-            content = read_invitation(text)
-        except BadInvitation as error:
-            raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
+        content = checked_invitation(text)
+        if content.kind is Kind.DEVICE:
+            raise DomainError(
+                ErrorCode.BAD_INVITATION,
+                "this invitation is for a further machine, not for another person",
+                NextStep(Step.JOIN_DEVICE),
+            )
         view = self._people.view
         if content.is_by(view.me):
             raise DomainError(
@@ -121,8 +124,6 @@ class Joins:
                     f"this invitation is from {view.name(author)[0]}, whom you have blocked",
                     NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}),
                 )
-        if not self._joining.accepts(content.kind):
-            raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[Flaw.TOO_NEW])
         if content.expires + CLOCKS_DIFFER_MS < self._env.now():
             raise _unusable(EXPIRED)
         return content
@@ -156,6 +157,14 @@ class Joins:
             ended=ended,
             person=None if inviter is None else await self._people.person(did_key(inviter)),
         )
+
+
+def checked_invitation(text: str) -> Invitation:
+    """Read an invitation that the user gave. Raises DomainError."""
+    try:
+        return read_invitation(text)
+    except BadInvitation as error:
+        raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
 
 
 def _unusable(reason: str) -> DomainError:

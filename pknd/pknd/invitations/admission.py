@@ -36,6 +36,7 @@ class Guest:
     petname: str | None
     data: bytes
     again: bool
+    invitation: int
 
 
 class Admission(Protocol):
@@ -49,8 +50,12 @@ class Admission(Protocol):
         ...
 
 
-class _Unusable(Exception):
+class Unusable(Exception):
     """Invitation that somebody else used, or the inviter removed, a moment before."""
+
+    def __init__(self, state: m.JoinState = m.JoinState.USED) -> None:
+        super().__init__(state.name)
+        self.state = state
 
 
 class Host:
@@ -61,6 +66,8 @@ class Host:
         self._people = people
         self._admissions = admissions
         self._tasks: set[asyncio.Task[m.Joined]] = set()
+        self._turn = asyncio.Lock()
+        """Two requests at once would both count as the first use of an invitation."""
 
     async def answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
         """Decide on a guest. A connection that ends meanwhile does not interrupt it.
@@ -74,7 +81,8 @@ class Host:
 
     async def _answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
         try:
-            return await self._decide(peer, message)
+            async with self._turn:
+                return await self._decide(peer, message)
         except DomainError as error:
             log.event("invitation.failed", LogLevel.WARNING, error=error.line())
         except Exception as error:
@@ -89,11 +97,11 @@ class Host:
             return m.Joined(state)
         admit = self._admissions[saved.content.kind]
         again = saved.person is not None
-        guest = Guest(peer, message.name, saved.petname, message.data, again)
+        guest = Guest(peer, message.name, saved.petname, message.data, again, saved.number)
         try:
             data = await admit(guest, self._spend(saved.number, guest))
-        except _Unusable:
-            return m.Joined(m.JoinState.USED)
+        except Unusable as error:
+            return m.Joined(error.state)
         if not again:
             log.event("invitation.used", number=saved.number, device=peer.device.hex()[:16])
         view = self._people.view
@@ -104,7 +112,7 @@ class Host:
 
         def work(db: sqlite3.Connection) -> None:
             if not note_joined(db, number, guest.peer.author, guest.name, now):
-                raise _Unusable
+                raise Unusable
 
         return work
 

@@ -152,10 +152,6 @@ class Joining:
         self._wake.set()
         return attempt
 
-    def accepts(self, kind: Kind) -> bool:
-        """Tell whether this program can do what such an invitation is for."""
-        return kind in self._acceptances
-
     async def give_up(self, number: int) -> None:
         """Forget an invitation, and stop trying it."""
         await self._env.store.write(lambda db: remove_invitation(db, number))

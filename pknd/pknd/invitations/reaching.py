@@ -43,7 +43,7 @@ def is_at(link: Link, invitation: Invitation) -> bool:
     return any(Address(host, port) in invitation.addresses for host in (link.remote[0], link.address))
 
 
-async def dial_inviter(network: Network, introducers: Introducers, invitation: Invitation) -> Link:
+async def dial_inviter(network: Network, introducers: Introducers | None, invitation: Invitation) -> Link:
     """Connect to the inviter at the addresses of the invitation, or else through its introducers.
 
     Raises:
@@ -53,9 +53,10 @@ async def dial_inviter(network: Network, introducers: Introducers, invitation: I
         join_address(one.host, one.port): partial(network.dial, one.host, one.port)
         for one in invitation.addresses
     }
-    for one in invitation.introducers:
-        name = f"the inviter's friend at {join_address(one.host, one.port)}"
-        ways[name] = partial(introducers.dial_through, one, invitation)
+    if introducers is not None:
+        for one in invitation.introducers:
+            name = f"the inviter's friend at {join_address(one.host, one.port)}"
+            ways[name] = partial(introducers.dial_through, one, invitation)
     dials = [
         asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
         for place, (name, way) in enumerate(ways.items())

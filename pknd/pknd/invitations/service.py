@@ -150,7 +150,7 @@ class InvitationDesk:
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
             local=is_local(content.addresses) and not content.introducers,
             petname=saved.petname if guest is None else self._people.view.petname(guest),
-            person=None if guest is None else did_key(guest),
+            person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
             name=saved.name,
             used=saved.joined,
             introducers=tuple(join_address(one.host, one.port) for one in content.introducers),

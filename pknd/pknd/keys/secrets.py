@@ -23,6 +23,7 @@ _AUTHOR_SECRET = "author.key"  # noqa: S105 - a file's name
 _AUTHOR_PUBLIC = "author.pub"
 _DEVICE_SECRET = "device.key"  # noqa: S105 - a file's name
 _DEVICE_RECORD = "device.record"
+_JOINING = "joining.key"
 _RECOVERING = "recovering"
 _BACKUP_PASSPHRASE = "backup.passphrase"  # noqa: S105 - a file's name
 KEY_FILES = (_DEVICE_SECRET, _AUTHOR_SECRET, _AUTHOR_PUBLIC, _DEVICE_RECORD, _BACKUP_PASSPHRASE)
@@ -135,6 +136,28 @@ def recover_keys(
     if new_key or not (folder / _DEVICE_SECRET).exists():
         _write(folder / _DEVICE_SECRET, random_bytes(SEED_BYTES))
     _write(folder / _AUTHOR_SECRET, seed)
+
+
+def joining_seed(folder: Path) -> bytes | None:
+    """Read the device seed of a join that got no answer."""
+    return _read(folder / _JOINING) if (folder / _JOINING).exists() else None
+
+
+def keep_joining_seed(folder: Path, seed: bytes | None) -> None:
+    """Keep the seed of a device that asks to be admitted; None forgets it."""
+    if seed is None:
+        (folder / _JOINING).unlink(missing_ok=True)
+        return
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    _write(folder / _JOINING, seed)
+
+
+def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None:
+    """Make the kept seed this machine's key. It comes last, so that an interrupted join can be repeated."""
+    _write(folder / _AUTHOR_PUBLIC, author)
+    write_private(folder / _DEVICE_RECORD, device_record)
+    (folder / _JOINING).replace(folder / _DEVICE_SECRET)
+    sync_path(folder)
 
 
 def is_recovering(folder: Path) -> bool:

@@ -6,6 +6,7 @@ import socket
 import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from itertools import chain, count
 
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.errors import Candidate, ErrorCode
@@ -100,6 +101,16 @@ def find_device(known: Sequence[OwnDevice], ref: str) -> OwnDevice:
             ErrorCode.AMBIGUOUS, f"{len(found)} devices match {ref!r}", "type its id", candidates
         )
     return found[0]
+
+
+def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, wished: str | None = None) -> None:
+    """Give a device its first name, by default this host's, with a number if another device has it."""
+    names = device_names(db)
+    if device not in names:
+        name = wished if wished is not None and is_device_name(wished) else host_name()
+        taken = {one.casefold() for one in names.values()}
+        choices = chain([name], (f"{name[: NAME_CHARS - 4]}-{number}" for number in count(2)))
+        name_device(db, device, next(one for one in choices if one.casefold() not in taken))
 
 
 def is_device_name(name: str) -> bool:

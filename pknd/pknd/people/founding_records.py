@@ -6,8 +6,9 @@ import sqlite3
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.records.codec import countersign_device, sign_record
-from pkn_protocol.records.model import Device, Profile, Record
+from pkn_protocol.invitations.devices import Consent
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.model import Profile, Record
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.keys.device_record import keep_device_record, kept_device_record
@@ -17,8 +18,6 @@ from pknd.store.people import device_block, device_record
 from pknd.store.records import current
 from pknd.store.recovery import OWN_STATE, begin_recovery, own_recovery_records, recovery_progress
 from pknd.store.settings import get_setting
-
-_DEVICE_NAME = "this device"
 
 
 def founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
@@ -76,5 +75,4 @@ def _device_record(env: Environment, now: int) -> Record:
             "this device does not belong to its author yet, and the author's secret is not on this machine",
             NextStep(Step.RECOVER),
         )
-    body = Device(keys.device, _DEVICE_NAME, countersign_device(keys.author, keys.device_key, now))
-    return sign_record(author=keys.author, key=keys.author_key, time=now, kind="device", body=body)
+    return Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)

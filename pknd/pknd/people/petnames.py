@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES
 from pknd.errors import DomainError
 from pknd.people.references import begins_a_key, looks_like_a_key
-from pknd.store.people import holder_of_petname, set_opinion
+from pknd.store.people import holder_of_petname, opinions, set_opinion
 from pknd.trust.view import PeopleView
 
 _RESERVED = ("me", "self", "you")
@@ -57,5 +57,8 @@ def free_names(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
 
 def take_free_names(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
     """Make those names petnames: they stay what they are when a person claims another one."""
+    held = opinions(db)
     for author, name in free_names(db, view).items():
-        set_opinion(db, author, Trust.TRUSTED, name, now)
+        # Another device may have changed the opinion since the view was read.
+        if held.get(author) == view.opinions[author]:
+            set_opinion(db, author, Trust.TRUSTED, name, now)

@@ -72,6 +72,18 @@ def met(
         _forget_strangers(db)
 
 
+def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, address: str, found: str) -> None:
+    """Note an address of a device that was not tried yet; those that have worked stay before it."""
+    known = get_peer(db, device)
+    addresses = () if known is None else known.addresses
+    if address not in addresses:
+        db.execute(
+            "INSERT INTO peer (device, author, addresses, found) VALUES (?1, ?2, ?3, ?4)"
+            " ON CONFLICT (device) DO UPDATE SET addresses = ?3",
+            (device, author, json.dumps([*addresses[: MOST_ADDRESSES - 1], address]), str(found)),
+        )
+
+
 def left(
     db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
 ) -> None:

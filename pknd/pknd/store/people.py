@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
+from pknd.store.own_settings import shares_state
 from pknd.store.records import of_kind
 
 
@@ -28,19 +29,26 @@ def opinions(db: sqlite3.Connection) -> dict[AuthorId, Opinion]:
 
 
 def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: str | None, now: int) -> None:
+    """Store an opinion and a petname.
+
+    Among several devices the latest opinion counts. There a new petname must not make an old opinion new.
+    """
     db.execute(
         "INSERT INTO person (author, trust, petname, since) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (author)"
-        " DO UPDATE SET trust = ?2, petname = ?3, since = ?4",
-        (author, trust, petname, now),
+        " DO UPDATE SET trust = ?2, petname = ?3,"
+        " since = CASE WHEN trust = ?2 AND ?5 THEN since ELSE max(?4, since + 1) END",
+        (author, trust, petname, now, shares_state(db)),
     )
 
 
 def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None:
     """Neither trust nor block a person any more; the petname stays, so that it can be undone.
 
-    Without a petname nothing stays, except where friends may still bring an older state that knows more.
+    Without a petname nothing stays, except where friends or other devices may bring an older opinion.
     """
-    db.execute("UPDATE person SET trust = 'none', since = ? WHERE author = ?", (now, author))
+    db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
+    if shares_state(db):
+        return
     db.execute(
         "DELETE FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)",
         (author,),
@@ -48,8 +56,11 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
 
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
-    """As if nothing had ever been thought of somebody."""
-    db.execute("DELETE FROM person WHERE author = ?", (author,))
+    """As if nothing had ever been thought of somebody. Other devices still have to hear that trust ended."""
+    if shares_state(db):
+        db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
+    else:
+        db.execute("DELETE FROM person WHERE author = ?", (author,))
 
 
 def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:

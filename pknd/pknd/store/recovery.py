@@ -18,9 +18,12 @@ from pkn_protocol.records.recovery import (
     SelfState,
     merged_people,
     open_recovery,
+    unknown_to,
 )
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.store.circles import add_epoch, end_epoch
+from pknd.store.other_devices import take_state
+from pknd.store.own_settings import shares_state
 from pknd.store.people import holder_of_petname, set_opinion
 from pknd.store.records import of_kind
 from pknd.store.settings import get_setting, put_setting, remove_setting
@@ -65,6 +68,17 @@ def begin_recovery(db: sqlite3.Connection, now: int) -> None:
     db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
     remove_setting(db, _CAME_BACK)
     remove_setting(db, _READ)
+
+
+def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
+    """Note that a device of the user has given the own state, so that this one need not wait for friends.
+
+    A recovery `by_words` stays on record, since the author's secret has yet to leave the disk.
+    """
+    if by_words:
+        _note_applied(db, now)
+    else:
+        db.execute("DELETE FROM recovery")
 
 
 def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
@@ -127,6 +141,8 @@ def put_back_state(db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519K
 
     `keys` begin with that of this device; `now` in ms since 1970. Return whether keys or opinions changed.
     """
+    if shares_state(db):
+        return _take_states_of_devices(db, me, keys, now=now)
     back = recovery_progress(db)
     if back is None:
         return False
@@ -149,7 +165,8 @@ def put_back_state(db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519K
         for one in state.epochs
     )
     states = _current_states(opened)
-    if _put_back_people(db, me, states, began=back.began) or not back.applied:
+    is_copy = max(opened, key=lambda one: one[0].time)[0].by == keys[0].public
+    if _put_back_people(db, me, states, began=back.began, is_copy=is_copy) or not back.applied:
         # The current key may be known to a person who lost the user's trust meanwhile.
         end_epoch(db, me, _CIRCLE)
         changed += 1
@@ -181,6 +198,30 @@ def forget_states(
     remove_setting(db, _READ)
 
 
+def _take_states_of_devices(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
+) -> bool:
+    """Take the newest whole state of each other device, and the one that this device has lost."""
+    back, changed = recovery_progress(db), False
+    lost = -1 if back is None else back.began
+    records = [one for one in own_recovery_records(db, me) if one.by != keys[0].public or one.time <= lost]
+    read: set[bytes] = set()
+    for (_, by), group in groupby(records[:_MOST_READ], key=lambda one: (one.time, one.by)):
+        parts = [state for one in group if by not in read and (state := _opened(one, keys)) is not None]
+        if parts and len({one.part for one in parts}) == parts[0].parts:
+            read.add(by)
+            for part in parts:
+                changed |= take_state(db, me, part, is_own=by == keys[0].public)
+    if keys[0].public in read:
+        _note_applied(db, now)
+    return changed
+
+
+def _note_applied(db: sqlite3.Connection, now: int) -> None:
+    if db.execute("UPDATE recovery SET applied = ? WHERE NOT applied", (now,)).rowcount:
+        put_setting(db, _CAME_BACK, b"%d" % now)
+
+
 def _opened(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:
     return next((state for key in keys if (state := open_recovery(record, key)) is not None), None)
 
@@ -202,13 +243,18 @@ def _current_states(opened: Sequence[tuple[Record, SelfState]]) -> list[DatedSta
 
 
 def _put_back_people(
-    db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int
+    db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int, is_copy: bool
 ) -> bool:
     """Make the opinions those of the states, apart from those that the user has formed since; whether any
-    changed."""
+    changed. `is_copy`: the newest state is by this device's key, perhaps from a copy of this home."""
     question = "SELECT author, trust, petname FROM person ORDER BY author"
     before = db.execute(question).fetchall()
-    db.execute("DELETE FROM person WHERE since <= ?", (min(began, max(one.time for one in states)),))
+    older = db.execute(
+        "SELECT author, trust, petname, since FROM person WHERE since <= ?",
+        (min(began, max(one.time for one in states)),),
+    ).fetchall()
+    kept = unknown_to([KnownPerson(*row) for row in older], states) if is_copy else set()
+    db.executemany("DELETE FROM person WHERE author = ?", [row[:1] for row in older if row[0] not in kept])
     for one in merged_people(states):
         if one.author == me or db.execute("SELECT 1 FROM person WHERE author = ?", (one.author,)).fetchone():
             continue

@@ -12,3 +12,12 @@ def people(db: Database) -> None:
         "CREATE TABLE recovery (one INTEGER PRIMARY KEY CHECK (one = 1), began INTEGER NOT NULL,"
         " applied INTEGER NOT NULL DEFAULT 0)"
     )
+
+
+def own_settings(db: Database) -> None:
+    """Keep the state that the user's devices share."""
+    # block: the last `setting` record of a key. seen: the value that this machine had when it last looked.
+    db.execute(
+        "CREATE TABLE own_setting (key TEXT PRIMARY KEY, block BLOB NOT NULL, seen BLOB NOT NULL)"
+        " WITHOUT ROWID"
+    )

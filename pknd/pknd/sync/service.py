@@ -457,6 +457,9 @@ class Sync:
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
                 found[tag] = Circle(epoch.key, epoch.author, None if member is None else frozenset({member}))
+            else:
+                # Private items, and those of circles that the user has left, are for own devices alone.
+                found[tag] = Circle(epoch.key, view.me, frozenset(), open=epoch.circle != PRIVATE)
         return found
 
     def _quota(self, author: AuthorId) -> Quota | None:

@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Record
 from pknd.environment import Environment
 from pknd.store.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.store.ingest import ingest
-from pknd.store.people import devices_of
+from pknd.store.people import devices_of, opinions
 
 TRUSTED = "trusted"
 PRIVATE = "private"
@@ -60,6 +60,9 @@ def write_grants(
     if not known[0].current:
         begin_epoch(db, env, circle)
         known = epochs_of(db, env.keys.author, circle)
+    if circle == TRUSTED:
+        # The caller's list may be a moment older than the store.
+        members = set(members) - {author for author, one in opinions(db).items() if one.trust != TRUSTED}
     earlier = [epoch.key for epoch in known[1:]]
     extra: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
     return sign_grants(db, env, known[0].key, members, earlier=earlier, extra=extra)

@@ -339,6 +339,14 @@ class Grants:
 
 
 @dataclass(frozen=True, slots=True)
+class Own:
+    """Records of a person's own state, for their other devices. With `more` the batch goes on."""
+
+    blocks: tuple[bytes, ...]
+    more: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Refused:
     """Records that were not taken; they are left out of this connection's sums."""
 
@@ -580,6 +588,7 @@ Message: TypeAlias = (
     | Graft
     | Prune
     | Grants
+    | Own
     | Refused
     | Have
     | Holds

@@ -31,3 +31,15 @@ class OwnDevices:
 @dataclass(frozen=True, slots=True)
 class RenameDeviceRequest:
     name: str
+
+
+@dataclass(frozen=True, slots=True)
+class InviteDeviceRequest:
+    """`minutes` until it expires (null: an hour); `addresses` besides those of the machine, as HOST[:PORT].
+
+    `words`: the 24 recovery words, after the error `words-needed`.
+    """
+
+    minutes: int | None = None
+    addresses: tuple[str, ...] = ()
+    words: str | None = None

@@ -41,6 +41,8 @@ class Step(StrEnum):
     LIST_JOINS = "list-joins"  # see the invitations of others that are waiting
     # Other machines
     LIST_DEVICES = "list-devices"
+    INVITE_DEVICE = "invite-device"
+    JOIN_DEVICE = "join-device"
     LIST_PEERS = "list-peers"  # see the devices that this machine knows
     CONNECT = "connect"  # connect to the address of a machine; it listens on `port` unless it was changed
     CONNECT_FROM_THERE = "connect-from-there"  # connect from the other machine to `port` of this one

@@ -76,6 +76,25 @@ class DatedState:
     whole: bool
 
 
+def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set[AuthorId]:
+    """Find the people with opinions that a copy of the home cannot have known when it wrote these states.
+
+    A person with a petname leaves a state only when somebody else gets that name. A block stays in doubt.
+    """
+    said = {one.author: one for one in merged_people(states)}
+    names = {one.petname.casefold() for one in said.values() if one.petname}
+    is_whole = all(state.whole for state in states)
+
+    def is_unknown(one: KnownPerson) -> bool:
+        if one.author in said:
+            return one.since > said[one.author].since
+        return one.trust != TRUSTED or (
+            is_whole and bool(one.petname) and str(one.petname).casefold() not in names
+        )
+
+    return {one.author for one in held if is_unknown(one)}
+
+
 def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
     """Return the opinions of states that do not replace each other, the latest of each person.
 

@@ -218,6 +218,7 @@ def services(script: Script, home: Home) -> Services:
         circles=every,
         devices=every,
         device_removal=every,
+        device_invitations=every,
         invitations=every,
         joins=every,
         peers=every,

@@ -87,6 +87,16 @@ RECORDS: Table = (
         ),
     ),
     (
+        "own",
+        Row(
+            m.Own,
+            256 * KIB,
+            Stage.OPEN,
+            lambda f: m.Own(blocks(f), flag(f, "more")),
+            lambda x: {"blocks": list(x.blocks), "more": x.more},
+        ),
+    ),
+    (
         "refused",
         Row(
             m.Refused,

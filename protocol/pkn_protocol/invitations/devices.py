@@ -1,0 +1,73 @@
+"""The `data` by which a further machine joins its person (SPEC, Devices, Joining)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.bodies import KEY_BYTES
+from pkn_protocol.records.cbor import decode, encode
+from pkn_protocol.records.codec import countersign_device, decode_record, sign_record, verify_record
+from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked_list
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Device, Record
+from pkn_protocol.records.signing import SigningKey
+
+PUBLIC_NAME = "this device"
+"""The name in every `device` record. Everybody can read these, so they say nothing about the machine."""
+GUEST_AGENT = "pkn-join/"
+"""The beginning of the `agent` of a machine that connects only to join."""
+_SIGNATURE_BYTES = 64
+_MOST_RECORDS = 8
+
+
+@dataclass(frozen=True, slots=True)
+class Consent:
+    """A device's signed consent to belong to an author, at a `time` in ms since 1970."""
+
+    device: DeviceId
+    time: int
+    countersig: bytes
+
+    @classmethod
+    def of(cls, author: AuthorId, device_key: SigningKey, time: int) -> Consent:
+        return cls(DeviceId(device_key.public), time, countersign_device(author, device_key, time))
+
+    @classmethod
+    def decode(cls, data: bytes) -> Consent:
+        """Read the `data` of `join`. Raises BadEncoding, BadField."""
+        fields = Fields(decode(data, most_bytes=limits.RECORD_BYTES))
+        return cls(
+            DeviceId(fields.bytes("device", KEY_BYTES)),
+            fields.integer("time", 0, 2**48),
+            fields.bytes("countersig", _SIGNATURE_BYTES),
+        )
+
+    def encode(self) -> bytes:
+        return encode({"device": self.device, "time": self.time, "countersig": self.countersig})
+
+    def signed_by(self, author_key: SigningKey) -> Record:
+        """Make the `device` record. Raises RecordError if the consent is not for this author."""
+        body = Device(self.device, PUBLIC_NAME, self.countersig)
+        author = AuthorId(author_key.public)
+        record = sign_record(author=author, key=author_key, time=self.time, kind="device", body=body)
+        verify_record(record)
+        return record
+
+
+def write_admission(blocks: list[bytes]) -> bytes:
+    """Write the `data` of `joined`: the new `device` record, then records that the machine needs to start."""
+    return encode({"records": list(blocks)})
+
+
+def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Record]:
+    """Read and verify the `data` of `joined`. Raises BadEncoding, BadField, RecordError."""
+    fields = Fields(decode(data, most_bytes=_MOST_RECORDS * limits.RECORD_BYTES))
+    blocks = checked_list(fields.take("records"), "records", 1, _MOST_RECORDS)
+    records = [decode_record(checked_bytes(one, "records", 1, limits.RECORD_BYTES)) for one in blocks]
+    for record in records:
+        verify_record(record)
+    first = records[0].body
+    if not isinstance(first, Device) or first.device != device or any(r.author != author for r in records):
+        raise BadField("records: they must admit this device to the inviter")
+    return records

@@ -1,0 +1,70 @@
+"""Several machines of one person, as whole daemons inside the test's event loop."""
+
+from __future__ import annotations
+
+import os
+
+from pkn_protocol.control.devices import InviteDeviceRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.records.ids import did_key
+from pknd.devices.joining import DeviceJoin, device_invitation
+from pknd.home import open_home
+from pknd.store.own_settings import setting_blocks
+from tests.e2e.inside import Inside, until
+from tests.e2e.test_not_for_others import dial, titles
+
+
+def another_machine(first: Inside, name: str = "laptop") -> Inside:
+    return Inside(first.name, first.folder.parent / name)
+
+
+async def join(new: Inside, first: Inside, invitation: str | None = None) -> None:
+    """Make a home, whose daemon does not run, a device of a running one."""
+    if invitation is None:
+        invitation = (await first.daemon.device_invitations.invite_device(InviteDeviceRequest())).invitation
+    read = device_invitation(invitation, now=new.now())
+    await DeviceJoin(open_home(new.folder), read, new.now(), os.urandom).run()
+
+
+def key(person: Inside) -> str:
+    return did_key(person.env.keys.author)
+
+
+def opinions(person: Inside) -> dict[str | None, str]:
+    return {one.petname: one.trust for one in person.daemon.people.view.opinions.values()}
+
+
+async def meet(one: Inside, other: Inside) -> None:
+    await dial(one.daemon, other.daemon)
+
+
+async def befriend(one: Inside, other: Inside) -> None:
+    await one.daemon.people.trust(key(other), petname=other.name)
+    await other.daemon.people.trust(key(one), petname=one.name)
+    await meet(one, other)
+
+
+async def write(person: Inside, title: str, audience: str | None = None) -> str:
+    request = PublishRequest(text=f"All about {title}.\n", title=title, audience=audience)
+    return (await person.daemon.items.publish(request)).id
+
+
+async def until_read(person: Inside, *wanted: str) -> None:
+    """Wait until items are here with their contents, which nobody asks for."""
+
+    def is_here() -> bool:
+        missing = "SELECT 1 FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
+        return set(wanted) <= titles(person) and not person.env.store.read_now(
+            lambda db: db.execute(missing).fetchall()
+        )
+
+    await until(f"{wanted} in {person.folder}", is_here)
+
+
+async def until_same_state(*machines: Inside) -> None:
+    for one in machines:
+        # Changes of the last moment may not be signed yet.
+        await one.daemon.exchange.begin_sharing()
+    await until(
+        "one state", lambda: len({frozenset(one.env.store.read_now(setting_blocks)) for one in machines}) == 1
+    )

@@ -1,0 +1,234 @@
+"""One person on several machines: together, apart for weeks, restored and copied."""
+
+from __future__ import annotations
+
+import shutil
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.news import WatchRequest
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.signing import Ed25519Key
+from pknd.people.recovery_writer import is_written
+from pknd.store.circles import epochs
+from pknd.store.recovery import own_recovery_records
+from pknd.store.watches import saved_watches
+from tests.e2e.inside import Inside, until, until_so
+from tests.e2e.machines import (
+    another_machine,
+    befriend,
+    join,
+    key,
+    meet,
+    opinions,
+    until_read,
+    until_same_state,
+    write,
+)
+from tests.e2e.test_not_for_others import Tap, on_disk, titles
+
+DAY = 24 * 3_600_000
+
+
+def somebody(number: int) -> str:
+    return did_key(AuthorId(Ed25519Key.from_seed(bytes([number]) * 32).public))
+
+
+def watches(machine: Inside) -> dict[str, str]:
+    return {one.name: one.query for one in machine.env.store.read_now(saved_watches)}
+
+
+def tags(machine: Inside) -> set[bytes]:
+    return {one.key.tag for one in machine.env.store.read_now(epochs)}
+
+
+async def until_remembered(machine: Inside, friend: Inside) -> None:
+    me = machine.env.keys.author
+
+    def held(one: Inside) -> set[bytes]:
+        return {record.id for record in one.env.store.read_now(lambda db: own_recovery_records(db, me))}
+
+    await until(
+        "the state at the friend's",
+        lambda: machine.env.store.read_now(lambda db: is_written(db, me)) and held(machine) <= held(friend),
+    )
+
+
+async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Path) -> None:
+    desk, bruno, tap = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), Tap()
+    laptop = another_machine(desk)
+    async with desk.running() as a, bruno.running() as b:
+        tap.listen(b)
+        await befriend(desk, bruno)
+        await a.people.block(somebody(1))
+        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.circles.new("former", CircleRequest(()))
+        await a.news.save("nuts", WatchRequest("walnut"))
+        await desk.config.set("lang", "de")
+        await desk.config.set("max_disk", "1 GiB")
+        audiences = ("public", "trusted", "private", "garden", "former", "Bruno")
+        for audience in audiences:
+            await write(desk, f"For {audience}", audience)
+        await a.circles.delete("former")
+        await write(bruno, "By Bruno")
+        await join(laptop, desk)
+        async with laptop.running() as second:
+            await until_read(laptop, "By Bruno", *(f"For {audience}" for audience in audiences))
+            assert opinions(laptop) == {"Bruno": "trusted", None: "blocked"}
+            assert watches(laptop) == {"nuts": "walnut"}
+            assert (laptop.config.config.lang, laptop.config.config.max_disk) == ("de", None)
+            assert await second.recovery.recovered() is None
+            assert len((await a.people.people()).people) == 3
+            await until("the friend's machine", lambda: second.network.is_connected(bruno.env.keys.device))
+            await until("the circle", lambda: bool(second.people.view.circles))
+
+            for audience in ("private", "trusted", "garden", "Bruno"):
+                await write(laptop, f"More {audience}", audience)
+            await second.news.remove("nuts")
+            await laptop.config.unset("lang")
+            await second.devices.rename_device("this", "zinnia")
+            await until_read(desk, "More private", "More trusted", "More garden", "More Bruno")
+            await until_read(bruno, "More trusted", "More garden", "More Bruno")
+            await until_same_state(desk, laptop)
+            await until("the default", lambda: desk.config.config.lang == "en")
+            assert watches(desk) == {}
+            assert (await a.devices.devices()).devices[1].name == "zinnia"
+            private = [one.key for one in desk.env.store.read_now(epochs) if one.circle == "private"]
+            assert len(private) == 2
+    for secret in (b"walnut", b"zinnia", *(one.tag for one in private), *(one.secret for one in private)):
+        assert not tap.came(secret) and not on_disk(bruno, secret)
+    assert not (laptop.folder / "keys/author.key").exists()
+
+
+async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -> None:
+    desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running(), bruno.running():
+        await befriend(desk, bruno)
+        diary, old = await write(desk, "Diary", "private"), await write(desk, "Old", "private")
+        await join(laptop, desk)
+        async with laptop.running():
+            await until_read(laptop, "Diary", "Old")
+    desk.offset = 10 * DAY
+    async with desk.running() as a:
+        await a.people.untrust("Bruno")
+        await a.people.trust(somebody(1), petname="Max")
+        await a.news.save("birds", WatchRequest("swift"))
+        await a.news.save("same", WatchRequest("oak"))
+        await a.items.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
+        await a.items.retract(old)
+        await write(desk, "After the quarrel")
+    laptop.offset = 20 * DAY
+    async with laptop.running() as second:
+        await second.people.trust("Bruno", petname="Bru")
+        await second.people.trust(somebody(2), petname="Max")
+        await second.news.save("birds", WatchRequest("heron"))
+        await second.news.save("same", WatchRequest("oak"))
+        await second.items.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
+        await write(laptop, "On the way")
+    desk.offset = laptop.offset = bruno.offset = 40 * DAY
+    people = {"Bru": "none", **{f"Max {somebody(n)[-4:]}": "trusted" for n in (1, 2)}}
+    async with desk.running(), laptop.running():
+        await meet(laptop, desk)
+        for one in (desk, laptop):
+            await until_read(one, "After the quarrel", "On the way")
+        await until("the people", lambda: opinions(desk) == opinions(laptop) == people)
+        await until_same_state(desk, laptop)
+        assert watches(desk) == watches(laptop) == {"birds": "swift", "birds-2": "heron", "same": "oak"}
+        await until("the retraction", lambda: "Old" not in titles(laptop))
+        for one in (desk, laptop):
+            await until_so("both edits", partial(versions, one, diary), 3)
+        async with bruno.running():
+            before = tags(bruno)
+            await write(laptop, "Later")
+            await write(laptop, "For all", "public")
+            await meet(bruno, laptop)
+            await until_read(bruno, "For all")
+            assert titles(bruno) == {"For all"} and tags(bruno) == before
+
+
+async def versions(machine: Inside, item: str) -> int:
+    return len((await machine.daemon.items.history(item)).versions)
+
+
+async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_never_meet(
+    tmp_path: Path,
+) -> None:
+    desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop = another_machine(desk)
+    async with bruno.running():
+        async with desk.running() as a:
+            await befriend(desk, bruno)
+            await a.people.trust(somebody(1), petname="Max")
+            await join(laptop, desk)
+            async with laptop.running():
+                await until_same_state(desk, laptop)
+            await a.people.untrust("Max")
+            await write(desk, "Under a new key")
+            await until_read(bruno, "Under a new key")
+            await until_remembered(desk, bruno)
+        async with laptop.running():
+            await until_read(laptop, "Under a new key")
+            assert opinions(laptop) == {"Bruno": "trusted", "Max": "none"}
+
+
+@pytest.mark.parametrize("age", ["before the join", "after the join"])
+async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: str) -> None:
+    desk, restored = Inside("Anna", tmp_path), Inside("Anna", tmp_path / "restored")
+    laptop = another_machine(desk)
+    async with desk.running() as a:
+        await a.people.trust(somebody(1), petname="Max")
+        await a.news.save("nuts", WatchRequest("walnut"))
+        await desk.config.set("default_audience", "public")
+        if age == "after the join":
+            await join(laptop, desk)
+    shutil.copytree(desk.folder, restored.folder)
+    async with desk.running() as a:
+        if age == "before the join":
+            await join(laptop, desk)
+        async with laptop.running():
+            await meet(laptop, desk)
+            await a.people.untrust("Max")
+            await a.people.trust(somebody(2), petname="Nora")
+            await a.news.remove("nuts")
+            await desk.config.set("default_audience", "private")
+            await write(desk, "Since the backup")
+            await until_read(laptop, "Since the backup")
+            await until_same_state(desk, laptop)
+    async with restored.running(), laptop.running():
+        await write(restored, "Since the restore", "private")
+        await meet(restored, laptop)
+        for one in (restored, laptop):
+            await until_read(one, "Since the backup", "Since the restore")
+        await until_same_state(restored, laptop)
+        for one in (restored, laptop):
+            assert opinions(one) == {"Max": "none", "Nora": "trusted"}
+            assert (watches(one), one.config.config.default_audience) == ({}, "private")
+
+
+async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) -> None:
+    desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    copy = another_machine(desk)
+    async with bruno.running():
+        async with desk.running():
+            await befriend(desk, bruno)
+        shutil.copytree(desk.folder, copy.folder)
+        async with desk.running():
+            async with copy.running():
+                for one, title in ((desk, "First"), (copy, "Second")):
+                    await write(one, title)
+                    await write(one, f"{title} secret", "private")
+                await copy.daemon.people.trust(somebody(1), petname="Max")
+                await until(
+                    "both", lambda: all({"First", "Second"} <= titles(one) for one in (bruno, desk, copy))
+                )
+            await join(copy, desk)
+            async with copy.running():
+                assert copy.env.keys.device != desk.env.keys.device and key(copy) == key(desk)
+                for one in (desk, copy):
+                    await until_read(one, "First secret", "Second secret")
+                    assert opinions(one) == {"Bruno": "trusted", "Max": "trusted"}
