@@ -12,6 +12,7 @@ from importlib.metadata import version
 
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.settings import ADDRESS
 from pknd import log
 from pknd.authoring.publisher import Publisher
 from pknd.authoring.remark_relay import RemarkRelay
@@ -29,7 +30,6 @@ from pknd.contents.sketch_check import SketchCheck
 from pknd.control.server import serving
 from pknd.devices.exchange import StateExchange
 from pknd.devices.inviting import DeviceInvitations
-from pknd.devices.topics import ADDRESS
 from pknd.environment import Environment
 from pknd.exporting.bundle_in import BundleImport, WorkWithBundles
 from pknd.exporting.exports import Exports

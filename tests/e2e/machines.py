@@ -9,6 +9,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
 from pknd.devices.joining import DeviceJoin, device_invitation
 from pknd.home import open_home
+from pknd.store import people
 from pknd.store.own_settings import setting_blocks
 from tests.e2e.inside import Inside, until
 from tests.e2e.test_not_for_others import dial, titles
@@ -31,7 +32,8 @@ def key(person: Inside) -> str:
 
 
 def opinions(person: Inside) -> dict[str | None, str]:
-    return {one.petname: one.trust for one in person.daemon.people.view.opinions.values()}
+    held = person.env.store.read_now(people.opinions)
+    return {one.petname: one.trust for one in held.values()}
 
 
 async def meet(one: Inside, other: Inside) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.records.ids import AuthorId, did_key
@@ -148,7 +149,8 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
             await write(laptop, "For all", "public")
             await meet(bruno, laptop)
             await until_read(bruno, "For all")
-            assert titles(bruno) == {"For all"} and tags(bruno) == before
+            # The laptop wrote "On the way" before it could know.
+            assert titles(bruno) <= {"For all", "On the way"} and tags(bruno) == before
 
 
 async def versions(machine: Inside, item: str) -> int:
@@ -226,9 +228,49 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
                 await until(
                     "both", lambda: all({"First", "Second"} <= titles(one) for one in (bruno, desk, copy))
                 )
+                assert "Max" in opinions(copy)
             await join(copy, desk)
             async with copy.running():
                 assert copy.env.keys.device != desk.env.keys.device and key(copy) == key(desk)
                 for one in (desk, copy):
                     await until_read(one, "First secret", "Second secret")
                     assert opinions(one) == {"Bruno": "trusted", "Max": "trusted"}
+
+
+async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_behind(
+    tmp_path: Path,
+) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop, third, late = (another_machine(desk, name) for name in ("laptop", "third", "late"))
+    async with desk.running() as a:
+        await join(laptop, desk)
+        await join(third, desk)
+        async with laptop.running() as stolen, third.running():
+            await stolen.people.trust(somebody(1), petname="Nora")
+            await write(laptop, "Before", "private")
+            await until_read(desk, "Before")
+            await until_same_state(desk, laptop, third)
+        await a.device_removal.remove_device(laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True))
+        await a.news.save("nuts", WatchRequest("walnut"))
+        await write(desk, "After", "private")
+    async with laptop.running() as stolen, third.running():
+        await meet(laptop, third)
+        await stolen.people.trust(somebody(2), petname="Mallory")
+        await laptop.config.set("default_audience", "public")
+        await until("the thief's wish", lambda: third.config.config.default_audience == "public")
+        async with desk.running():
+            await meet(desk, third)
+            await until_read(third, "After")
+            await write(third, "Last", "private")
+            await join(late, desk)
+            async with late.running():
+                await until_read(late, "Before", "After", "Last")
+                await until_same_state(desk, third, late)
+                for one in (desk, third, late):
+                    assert opinions(one) == {"Nora": "trusted", None: "none"}
+                assert third.config.config.default_audience == "private"
+            newest = {
+                one.key.tag for m in (desk, third) for one in m.env.store.read_now(epochs) if one.current
+            }
+        assert (titles(laptop), watches(laptop)) == ({"Before"}, {})
+        assert newest and newest.isdisjoint(tags(laptop))

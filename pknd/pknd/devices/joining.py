@@ -30,13 +30,20 @@ from pknd.home import Home
 from pknd.invitations.accepting import checked_invitation
 from pknd.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
 from pknd.invitations.reaching import InviterNotReached, dial_inviter
-from pknd.keys.secrets import SEED_BYTES, finish_joining, joining_seed, keep_joining_seed, known_author
+from pknd.keys.secrets import (
+    SEED_BYTES,
+    finish_joining,
+    is_recovering,
+    joining_seed,
+    keep_joining_seed,
+    known_author,
+)
 from pknd.peers.service import join_address
 from pknd.people.devices import host_name
 from pknd.store.database import owner_of
 from pknd.store.ingest import ingest
 from pknd.store.peers import add_address
-from pknd.store.recovery import begin_recovery
+from pknd.store.recovery import begin_recovery, state_is_back
 from pknd.store.store import Store
 
 _REFUSALS = {
@@ -100,6 +107,9 @@ class DeviceJoin:
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)
+            else:
+                # The inviter gives the state, and adds it to this home's. One from friends would replace it.
+                state_is_back(db, now=self.now, by_words=is_recovering(home.keys))
 
         store = Store.open(home.folder)
         try:

@@ -8,19 +8,27 @@ from dataclasses import dataclass
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.settings import UNSET, OwnSetting, own_setting, sign_setting
+from pkn_protocol.records.settings import CONFIG, TRUST, UNSET, OwnSetting, own_setting, sign_setting
 from pknd import log
-from pknd.devices.topics import TOPICS, TRUST, trust_since
+from pknd.devices.topics import TOPICS, trust_since
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.people.devices import name_if_unnamed
+from pknd.store.circles import rosters
 from pknd.store.erasure import erasure_needed
 from pknd.store.ingest import Status, ingest
-from pknd.store.own_settings import held_settings, keep_setting, setting_blocks
-from pknd.store.people import device_block, devices_of
+from pknd.store.own_settings import (
+    HeldSetting,
+    held_settings,
+    keep_setting,
+    setting_blocks,
+    undo_void_settings,
+)
+from pknd.store.people import devices_of, opinions
+from pknd.store.removed_devices import is_listed, removal_notices, removed_at
 
-CONFIG = "config"
-"""The topic of the person's settings. They are in a file, which no transaction can write."""
+_SAFE_CONFIG = {"default_audience": b"private"}
+"""Values in place of a thief's. Other settings go back to their defaults."""
 _UNKNOWN_AGE = 0
 
 
@@ -39,49 +47,56 @@ class OwnState:
         `is_source` says that it is none: the user invites a device from it.
         """
         db, keys = self.db, self.env.keys
+        if removed_at(db, keys.author, keys.device) is not None:
+            return set()
         name_if_unnamed(db, keys.device)
+        topics = self._replace_void()
         held, values = held_settings(db), self._values()
         now = self.env.now() if held or is_source else _UNKNOWN_AGE
         gone = {key: UNSET for key, one in held.items() if _can_unset(one.setting)}
-        topics = set()
         for key, value in (gone | values).items():
-            setting, seen = held.get(key, (None, UNSET))
-            if value == seen:
+            last = held.get(key)
+            if value == (UNSET if last is None else last.seen):
                 continue
-            if setting is None or value != setting.value:
-                time = trust_since(value) if key.startswith(f"{TRUST}/") else now
-                try:
-                    setting = sign_setting(
-                        key, value, author=keys.author, device_key=keys.device_key, time=time, after=setting
-                    )
-                except ValueError as error:
-                    log.event("devices.not_shared", LogLevel.WARNING, key=key, error=str(error))
-                    continue
-                topics.add(setting.topic)
-            keep_setting(db, setting, seen=value)
-            if value == UNSET:
-                erasure_needed(db)
+            if last is not None and value == last.setting.value:
+                keep_setting(db, last._replace(seen=value))
+                continue
+            time = trust_since(value) if key.startswith(f"{TRUST}/") else now
+            topics |= self._sign(key, value, time, seen=value, after=None if last is None else last.setting)
         return topics
 
     def take(self, records: Sequence[Record]) -> set[str]:
         """Take the verified records of another device, and return the topics that have changed."""
-        db, topics = self.db, self.sign_changes()
+        db, topics = self.db, set()
         for record in sorted(records, key=lambda one: one.kind != "device"):
             if record.is_standing and ingest(db, record, now=self.env.now()).status is Status.ADDED:
                 topics.add(record.kind)
+        topics |= self.sign_changes()
         new = self._newer(records)
         written = self._write(new)
         values = self._values()
         for one in new:
             # A name that had to change because it was taken here counts as a change, and goes back.
             is_exact = _can_unset(one) and one.key in written
-            keep_setting(db, one, seen=one.value if is_exact else values.get(one.key, UNSET))
+            seen = one.value if is_exact else values.get(one.key, UNSET)
+            keep_setting(db, HeldSetting(one, seen, self.env.now()))
         return topics | {one.topic for one in new}
 
     def blocks(self) -> list[bytes]:
-        """Collect all that another device needs: the settings, and the records that say whose they are."""
-        joined = (device_block(self.db, device) for device in devices_of(self.db, self.env.keys.author))
-        return [*filter(None, joined), *setting_blocks(self.db)]
+        """Collect the settings, the records that say whose they are, and the removals of devices.
+
+        A device that had a new key before a removal would give it on to the thief.
+        """
+        db, me = self.db, self.env.keys.author
+        own = db.execute(
+            "SELECT block FROM record WHERE kind = 'device' AND author = ?1 UNION ALL"
+            " SELECT block FROM device_retraction AS said JOIN record ON record.rowid = said.record"
+            " WHERE said.author = ?1",
+            (me,),
+        )
+        members = {member for roster in rosters(db) for member in (roster.owner, *roster.members)}
+        others = removal_notices(db, (members | opinions(db).keys()) - {me})
+        return [*(block for (block,) in own), *others, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:
         """Find the settings that have another value elsewhere; None is the default."""
@@ -89,6 +104,33 @@ class OwnState:
         found = {name: one.setting.value for name in self.config if (one := held.get(f"{CONFIG}/{name}"))}
         texts = {name: value.decode(errors="replace") or None for name, value in found.items()}
         return {name: text for name, text in texts.items() if text != self.config[name]}
+
+    def _sign(
+        self, key: str, value: bytes, time: int, *, seen: bytes, after: OwnSetting | None = None
+    ) -> set[str]:
+        keys = self.env.keys
+        try:
+            setting = sign_setting(
+                key, value, author=keys.author, device_key=keys.device_key, time=time, after=after
+            )
+        except ValueError as error:
+            log.event("devices.not_shared", LogLevel.WARNING, key=key, error=str(error))
+            return set()
+        keep_setting(self.db, HeldSetting(setting, seen, None))
+        if value == UNSET:
+            erasure_needed(self.db)
+        return {setting.topic}
+
+    def _replace_void(self) -> set[str]:
+        """Sign what is left of the settings that a removal has made void."""
+        void = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
+        values, topics = self._values() if void else {}, set()
+        for setting, _, received in void:
+            value = seen = values.get(setting.key, UNSET)
+            if setting.topic == CONFIG and received is not None:
+                value = _SAFE_CONFIG.get(setting.name, UNSET)
+            topics |= self._sign(setting.key, value, min(setting.record.time, self.env.now()), seen=seen)
+        return topics
 
     def _values(self) -> dict[str, bytes]:
         values = {f"{CONFIG}/{name}": (text or "").encode() for name, text in self.config.items()}
@@ -99,10 +141,11 @@ class OwnState:
     def _newer(self, records: Iterable[Record]) -> list[OwnSetting]:
         me = self.env.keys.author
         last = {key: one.setting for key, one in held_settings(self.db).items()}
-        new = {}
+        new, devices = {}, devices_of(self.db, me)
         for record in records:
             one = own_setting(record, me)
-            if one is not None and one.follows(last.get(one.key)) and record.by in devices_of(self.db, me):
+            is_valid = record.by in devices or is_listed(self.db, record)
+            if one is not None and is_valid and one.follows(last.get(one.key)):
                 new[one.key] = last[one.key] = one
         return list(new.values())
 

@@ -15,7 +15,7 @@ from pkn_protocol.records.cbor import Value, decode, encode
 from pkn_protocol.records.fields import Fields, checked_list, checked_text
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
-from pkn_protocol.records.settings import UNSET
+from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
 from pknd.keys.secrets import Keys
 from pknd.peers.service import parse_address
 from pknd.people.devices import is_device_name
@@ -204,7 +204,6 @@ def _save_beside(db: sqlite3.Connection, watch: SavedWatch) -> None:
     save_watch(db, watch if later is held else replace(watch, name=free))
 
 
-TRUST, PETNAME, ADDRESS = "trust", "petname", "address"
 TOPICS: Mapping[str, Topic] = {
     TRUST: Topic(_read_trust, _write_trust),
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
@@ -214,4 +213,4 @@ TOPICS: Mapping[str, Topic] = {
     "device": Topic(_read_names, _write_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }
-"""In the order of writing: a petname needs its person."""
+"""In the order of writing: a petname needs its person. The topic `config` is in a file, not in tables."""

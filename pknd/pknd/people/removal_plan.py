@@ -20,6 +20,7 @@ from pkn_protocol.records.model import (
     Vouch,
 )
 from pknd.keys.secrets import Keys
+from pknd.store.own_settings import held_settings
 from pknd.store.removed_devices import remaining_ids
 
 _SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
@@ -105,6 +106,9 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
     ):
         if retraction in plan.void and cutoff.keeps(time, received):
             plan.remaining.add(cid)
+    for setting, _, received in held_settings(db).values():
+        if setting.record.by == device and cutoff.keeps(setting.record.time, received or 0):
+            plan.remaining.add(setting.record.id)
     plan.remaining -= listed
     return plan
 

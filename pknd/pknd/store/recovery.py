@@ -206,13 +206,15 @@ def _take_states_of_devices(
     lost = -1 if back is None else back.began
     records = [one for one in own_recovery_records(db, me) if one.by != keys[0].public or one.time <= lost]
     read: set[bytes] = set()
+    # After a recovery by words there is no better source of trust than the lost devices.
+    has_nothing = back is not None and not back.applied and len(keys) > 1
     for (_, by), group in groupby(records[:_MOST_READ], key=lambda one: (one.time, one.by)):
         parts = [state for one in group if by not in read and (state := _opened(one, keys)) is not None]
         if parts and len({one.part for one in parts}) == parts[0].parts:
             read.add(by)
             for part in parts:
-                changed |= take_state(db, me, part, is_own=by == keys[0].public)
-    if keys[0].public in read:
+                changed |= take_state(db, me, part, is_own=has_nothing or by == keys[0].public)
+    if keys[0].public in read or (read and has_nothing):
         _note_applied(db, now)
     return changed
 

@@ -17,7 +17,8 @@ def people(db: Database) -> None:
 def own_settings(db: Database) -> None:
     """Keep the state that the user's devices share."""
     # block: the last `setting` record of a key. seen: the value that this machine had when it last looked.
+    # received: when it came from another device.
     db.execute(
-        "CREATE TABLE own_setting (key TEXT PRIMARY KEY, block BLOB NOT NULL, seen BLOB NOT NULL)"
-        " WITHOUT ROWID"
+        "CREATE TABLE own_setting (key TEXT PRIMARY KEY, block BLOB NOT NULL, seen BLOB NOT NULL,"
+        " received INTEGER) WITHOUT ROWID"
     )

@@ -10,6 +10,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.environment import Environment
 from pknd.store.circles import circles_of, end_epoch
+from pknd.store.own_settings import undo_void_settings
 from pknd.store.removed_devices import is_complete, removed_at
 from pknd.trust.circles import write_grants
 from pknd.trust.named_circles import write_roster
@@ -41,6 +42,7 @@ def renew_circles(
     """
     due = renewals_due(db, env)
     db.executemany("UPDATE device_retraction SET renewed = 1 WHERE author = ? AND device = ?", due)
+    undo_void_settings(db, env.keys.author, now=env.now())
     # Quotas play no part here.
     view = read_view(db, env.keys.author, max_disk=0)
     robbed = {author for author, _ in due}

@@ -10,6 +10,7 @@ from pkn_protocol.records.model import Record, Setting
 from pkn_protocol.records.signing import SigningKey
 
 UNSET = b""
+TRUST, PETNAME, ADDRESS, CONFIG = "trust", "petname", "address", "config"
 _AUDIENCE = "private"
 
 
