@@ -36,6 +36,8 @@ BENCHMARKS = (
     "reconciliation",
     "simulation",
     "retraction",
+    "busy_item",
+    "page",
 )
 
 
