@@ -46,7 +46,7 @@ def run() -> list[Figure]:
             later = _times(browser, [site] * _ROUNDS)
             found = _times(browser, (f"{site}/search?q={quote(one)}" for one in asked))
             typing = _times(browser, (f"{site}/search?part=list&q={quote(one[:-2])}" for one in asked))
-            begun = _times(browser, (f"{site}/search?part=list&q={quote(one[:2])}" for one in asked))
+            begun = _times(browser, (f"{site}/search?part=list&q={quote(one[:3])}" for one in asked))
     return [
         Figure(name, median(samples), "ms", limit, samples=samples)
         for name, samples, limit in (
@@ -54,7 +54,7 @@ def run() -> list[Figure]:
             ("later views", later, FIRST_VIEW_MS),
             ("results for two words", found, SEARCH_MS),
             ("results while the second word is typed", typing, SEARCH_MS),
-            ("results for two letters", begun, SEARCH_MS),
+            ("results for three letters", begun, SEARCH_MS),
         )
     ]
 

@@ -270,7 +270,8 @@ class FeedsService(Protocol):
 
 
 class PeopleService(Protocol):
-    async def people(self) -> People: ...
+    async def people(self, *, counted: bool = True) -> People:
+        """Without `counted` everybody has 0 `items`, which spares a pass over all items."""
 
     async def person(self, ref: str) -> Person: ...
 

@@ -88,11 +88,11 @@ class People:
             # Whose versions of others' pages count has changed with it.
             await self._env.store.write(lambda db: set_near(db, view.near))
 
-    async def people(self) -> PeopleShape:
+    async def people(self, *, counted: bool = True) -> PeopleShape:
         view, online = self.view, self._online()
 
         def work(db: sqlite3.Connection) -> PeopleShape:
-            counts, seen = items_by_author(db), _last_seen(db)
+            counts, seen = items_by_author(db) if counted else {}, _last_seen(db)
             everybody = {*known_authors(db), view.me}
             ordered = sorted(everybody, key=lambda a: (view.distances.get(a, 9), view.name(a)[0], a))
             return PeopleShape(tuple(_person(db, a, view, online, counts.get(a, 0), seen) for a in ordered))

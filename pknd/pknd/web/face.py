@@ -115,10 +115,19 @@ class Face:
         }
         self._templates.globals |= {"readers": readers}
 
-    async def near(self, *, within_ms: int = 0) -> Near:
-        """The people known here, as they are now or were a moment ago."""
+    def prepare(self) -> None:
+        """Compile the templates of the first views; blocking."""
+        for name in ("base", "parts", "home", "search", "found"):
+            self._templates.get_template(f"{name}.html")
+
+    async def near(self) -> Near:
+        """The people known here, with the number of their items."""
+        return Near((await self.services.people.people()).people)
+
+    async def speakers(self, *, within_ms: int = 0) -> Near:
+        """The same without these numbers, as they are now or were a moment ago."""
         if self._near is None or self.now() - self._near[0] > within_ms:
-            self._near = self.now(), Near((await self.services.people.people()).people)
+            self._near = self.now(), Near((await self.services.people.people(counted=False)).people)
         return self._near[1]
 
     def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:

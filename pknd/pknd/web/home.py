@@ -41,7 +41,6 @@ async def _home(request: web.Request) -> web.StreamResponse:
         _questions(face),
         services.news.watches(),
     )
-    state = await services.status.status()
     return face.page(
         request,
         "home.html",
@@ -56,7 +55,8 @@ async def _home(request: web.Request) -> web.StreamResponse:
         digest=_digest(news, questions),
         mine=mine.items,
         watches=watches.watches,
-        state=state,
+        notes=sum(one.items for one in near.people),
+        problems=services.problems(),
         strangers=[one for one in near.people if one.distance is None and one.online],
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
     )

@@ -71,6 +71,7 @@ class WebPage:
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
         face = Face(self._services(), gate, now=self._env.now, commits=lambda: self._env.store.commits)
+        await asyncio.to_thread(face.prepare)
         runner = web.AppRunner(
             application(face, self._acts),
             access_log=None,

@@ -41,7 +41,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     ref = request.match_info["item"]
     detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
-    near, history = await asyncio.gather(face.near(), face.services.items.history(ref))
+    near, history = await asyncio.gather(face.speakers(), face.services.items.history(ref))
     by = near.by_id(
         detail.author,
         detail.author_name,

@@ -26,8 +26,11 @@ _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
 _MOST_SHARES, _MOST_TAGS = 8, 2_000
 _LISTED = 30
-_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{2,}$")
-"""A plain word at the very end: no filter, no word to leave out, no end of a phrase."""
+_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{3,}$")
+"""A plain word at the very end: no filter, no word to leave out, no end of a phrase.
+
+Two letters begin too many words to say anything.
+"""
 _DAY_MS = 24 * 3600 * 1000
 
 
@@ -94,7 +97,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     is_live = request.query.get("part") == "list"
     now = face.now()
     since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
-    near = await face.near(within_ms=_TYPING_MS if is_live else 0)
+    near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
     result, listed = None, None
     if wanted.words:
         scope = Scope.LOCAL if wanted.only or is_live else Scope.HORIZON
@@ -193,4 +196,4 @@ async def _tags(request: web.Request) -> web.StreamResponse:
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     experts = await face.services.discovering.who(WhoRequest(request.query.get("q", "")))
-    return face.page(request, "who.html", experts=experts, near=await face.near())
+    return face.page(request, "who.html", experts=experts, near=await face.speakers())

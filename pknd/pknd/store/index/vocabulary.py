@@ -5,6 +5,7 @@ They are in clear text in the home, as the texts are. The words of a document go
 
 from __future__ import annotations
 
+import glob
 import re
 import sqlite3
 from collections import Counter
@@ -34,9 +35,10 @@ def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collecti
     sought = "\n" + listed_form(beginning)
     word = re.compile(re.escape(sought) + "[^\n]*")
     counts: Counter[str] = Counter()
+    # GLOB takes some two thirds of the time of instr.
     for (words,) in db.execute(
-        "SELECT words FROM document_words WHERE instr(words, ?) ORDER BY doc DESC LIMIT ?",
-        (sought, _MOST_READ),
+        "SELECT words FROM document_words WHERE words GLOB ? ORDER BY doc DESC LIMIT ?",
+        (f"*{glob.escape(sought)}*", _MOST_READ),
     ):
         counts.update(word.findall(words))
     return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in query_stems(found, langs)}
