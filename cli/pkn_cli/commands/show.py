@@ -47,8 +47,8 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
     If the text is not on this machine, your daemon fetches it from a peer. A terminal shows rendered
     Markdown, with long texts in your pager. A pipe or a file gets the text as it was written.
 
-    Comments by strangers are folded. So is every comment after the third by people who are near through the
-    same person you trust.
+    Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
+    through each friend.
     """
     here = [("fetch", "0")]
     reply = app.client.get(path_of("items", item), here)

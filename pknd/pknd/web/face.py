@@ -12,7 +12,7 @@ from jinja2 import Environment, PackageLoader, select_autoescape
 from multidict import MultiMapping
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import Comment
+from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.errors import DomainError
@@ -113,7 +113,7 @@ class Face:
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": counted,
         }
-        self._templates.globals |= {"readers": readers}
+        self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES, "readers": readers}
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""

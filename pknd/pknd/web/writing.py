@@ -24,7 +24,7 @@ from pknd.errors import DomainError
 from pknd.web.face import FACE, Face, field, go_to
 from pknd.web.links import Links
 from pknd.web.texts import cleaned
-from pknd.web.words import readers
+from pknd.web.words import listed, readers
 
 _AUDIENCES = ("private", "trusted", "public")
 _KINDS = {"question": Kind.QUESTION, "page": Kind.PAGE}
@@ -86,7 +86,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         for _, one in files:
             await face.services.items.retract(one.id)
         told = explained(error, request)
-        return await _sheet(request, _texts(fields), trouble=told.message, code=told.code)
+        return await _sheet(request, _texts(fields), trouble=_with_lost(told.message, files), code=told.code)
     return go_to(f"/items/{published.item}")
 
 
@@ -102,6 +102,11 @@ async def _upload(
             await asyncio.to_thread(_save, file.file, path)
             wanted = PublishRequest(path=str(path), audience=audience, copy=True)
             done.append((path.name, await face.services.items.publish(wanted)))
+
+
+def _with_lost(trouble: str, files: Sequence[tuple[str, Published]]) -> str:
+    """Add the files to choose again: a form comes back without them."""
+    return f"{trouble}. Add {listed([name for name, _ in files])} again." if files else trouble
 
 
 def _short(name: str) -> str:
@@ -199,7 +204,9 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     except (DomainError, OSError) as error:
         for _, one in files:
             await face.services.items.retract(one.id)
-        return await _edit_sheet(request, detail, _texts(fields), explained(error, request).message)
+        return await _edit_sheet(
+            request, detail, _texts(fields), _with_lost(explained(error, request).message, files)
+        )
     return go_to(f"/items/{published.item}")
 
 

@@ -360,3 +360,16 @@ async def test_a_refused_edit_remembers_its_version(anna: Inside, browser: Brows
     await anna.daemon.items.edit(item, EditRequest(text="# Stall\n\nWritten meanwhile."))
     status, page = await browser.send(f"/items/{item}/edit", text=KEY, base=item)
     assert status == 422 and f'name="base" value="{item}"' in page
+
+
+async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(browser: Browser) -> None:
+    token = re.findall(r'name="token" value="([^"]+)"', (await browser.get("/write"))[1])[0]
+    pages = []
+    for text in ("Starlings.", KEY):
+        form = aiohttp.FormData({"token": token, "text": text, "to": "trusted"})
+        form.add_field("files", photo("PNG"), filename="flock.png")
+        async with browser.session.post(f"{browser.address}/write", data=form) as answer:
+            pages.append(await answer.text())
+    assert "Add flock.png again." in pages[1]
+    [picture] = re.findall(r'<img src="(/items/\w+)/content"', pages[0])
+    assert (await browser.get(picture))[0] == 200

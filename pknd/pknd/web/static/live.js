@@ -99,6 +99,7 @@ if (sheet && shown) {
     waiting = setTimeout(show, 300);
   });
   if (sheet.value.trim()) show();
+  sheet.form.querySelector("button[name=preview]")?.remove(); // its page would come back without the chosen files
 
   // A click on a link must not cost a text that is not published yet.
   let sent = false;
@@ -111,6 +112,12 @@ if (sheet && shown) {
 
 // Pictures that are dropped or pasted into the text stand where the cursor is, and travel with the form.
 if (sheet && files) {
+  const checkSize = () => {
+    const bytes = [...files.files].reduce((sum, file) => sum + file.size, 0);
+    files.setCustomValidity(bytes > Number(files.dataset.most) ? files.dataset.tooLarge : "");
+    files.reportValidity();
+  };
+  files.addEventListener("change", checkSize);
   const put = (given, event) => {
     if (!given.length) return;
     event.preventDefault();
@@ -125,6 +132,7 @@ if (sheet && files) {
       sheet.setRangeText(`![${stem}](<${name}>)`, sheet.selectionStart, sheet.selectionEnd, "end");
     }
     files.files = all.files;
+    checkSize();
     sheet.dispatchEvent(new Event("input"));
   };
   sheet.addEventListener("drop", (event) => put(event.dataTransfer.files, event));
