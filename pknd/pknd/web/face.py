@@ -11,6 +11,7 @@ from aiohttp import web
 from jinja2 import Environment, PackageLoader, select_autoescape
 from multidict import MultiMapping
 
+from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment
 from pkn_protocol.control.people import Person, Trust
@@ -20,7 +21,20 @@ from pknd.services import Services
 from pknd.web.advice import way_on
 from pknd.web.gate import Gate
 from pknd.web.renderer import Renderer
-from pknd.web.words import KINDS, Speaker, counted, day, listed, readers, size, speaker, speaker_of, when
+from pknd.web.words import (
+    AUDIENCES,
+    KINDS,
+    Speaker,
+    counted,
+    day,
+    few,
+    listed,
+    readers,
+    size,
+    speaker,
+    speaker_of,
+    when,
+)
 
 COOKIE = web.RequestKey("cookie", str)
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
@@ -79,6 +93,17 @@ class Near:
             return speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
         return speaker_of(person, self.via(author))
 
+    def member(self, one: CircleMember) -> str:
+        """The name of a person in a circle; a claimed one stands in quotes."""
+        if self.me is not None and one.id == self.me.id:
+            return "you"
+        return f"“{one.name}”" if one.claimed else one.name
+
+    def others_in(self, circle: Circle) -> str:
+        """Name the people who are in a circle with the user."""
+        people = (circle.owner, *circle.members)
+        return few([self.member(one) for one in people if self.me is None or one.id != self.me.id])
+
     def commenter(self, comment: Comment) -> Speaker:
         return self.by_id(
             comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
@@ -113,7 +138,7 @@ class Face:
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": counted,
         }
-        self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES, "readers": readers}
+        self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES}
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""
@@ -129,6 +154,20 @@ class Face:
         if self._near is None or self.now() - self._near[0] > within_ms:
             self._near = self.now(), Near((await self.services.people.people(counted=False)).people)
         return self._near[1]
+
+    async def circles(self) -> list[Circle]:
+        """The circles for which the user can write."""
+        return [one for one in (await self.services.circles.circles()).circles if one.joined]
+
+    async def readers(self, item: ItemSummary, near: Near) -> str:
+        """Say who can read an item, in a sentence."""
+        by = near.speaker(item)
+        if item.audience not in AUDIENCES:
+            for circle in await self.circles():
+                if circle.name == item.audience:
+                    others = near.others_in(circle) or "nobody else yet"
+                    return f"The circle {circle.name} can read this: you, with {others}."
+        return readers(item.audience, near.trusted, own=by.own, author=by.name)
 
     def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
         """Render a template as the answer."""

@@ -18,7 +18,7 @@ from pknd.web.links import PICTURES, Links, player_of
 from pknd.web.renderer import as_written
 from pknd.web.texts import cleaned
 from pknd.web.threads import threads
-from pknd.web.words import measures, readers
+from pknd.web.words import measures
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
@@ -56,7 +56,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         near=near,
         by=by,
         text=await _rendered(face, detail),
-        readers=readers(detail.audience, near.trusted, own=by.own, author=by.name),
+        readers=await face.readers(detail, near),
+        circles=await face.circles() if detail.audience == "public" and not by.own else (),
         threads=everybody,
         versions=history.versions,
         rating=next((one.value for one in detail.ratings.by if one.own), None),

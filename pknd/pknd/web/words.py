@@ -13,6 +13,8 @@ _MONTHS = (
     "November", "December",
 )  # fmt: skip
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
+AUDIENCES = ("private", "trusted", "public")
+"""Any other audience is a circle or a person."""
 KINDS = {
     "note": "note",
     "page": "page",
@@ -135,10 +137,15 @@ def readers(audience: str, trusted: list[str], *, own: bool, author: str) -> str
         return "Everyone can read this."
     if audience == "private":
         return "Only you can read this."
+    if audience != "trusted":
+        return f"Only you and {author if audience == 'me' else audience} can read this."
     if not own:
         return f"You and others whom {author} trusts can read this."
     if not trusted:
         return "People you trust can read this; there are none yet."
-    if len(trusted) > 3:
-        trusted = [*trusted[:3], f"{len(trusted) - 3} more"]
-    return f"{listed(trusted)} can read this."
+    return f"{few(trusted)} can read this."
+
+
+def few(names: list[str]) -> str:
+    """Name three people, and count the others."""
+    return listed(names if len(names) <= 3 else [*names[:3], f"{len(names) - 3} more"])

@@ -17,16 +17,14 @@ from multidict import MultiMapping
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, ItemDetail, Published, PublishRequest, TextState
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pknd.control.replies import explained
 from pknd.errors import DomainError
 from pknd.web.face import FACE, Face, field, go_to
 from pknd.web.links import Links
 from pknd.web.texts import cleaned
-from pknd.web.words import listed, readers
+from pknd.web.words import listed
 
-_AUDIENCES = ("private", "trusted", "public")
 _KINDS = {"question": Kind.QUESTION, "page": Kind.PAGE}
 _FETCH_SECONDS = 10.0
 _NAME_BYTES = 200
@@ -53,6 +51,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     given = {name: request.query.get(name, "") for name in ("title", "text", "tags")}
     kind = _KINDS.get(request.query.get("kind", ""), Kind.NOTE)
     default = (await face.services.config.setting("default_audience")).value
+    default = next((one.name for one in await face.circles() if one.name == request.query.get("to")), default)
     return await _sheet(request, {**given, "kind": kind, "to": default})
 
 
@@ -64,7 +63,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         return await _sheet(request, _texts(fields), preview=True)
     text, title = field(fields, "text"), " ".join(field(fields, "title").split())
     audience = field(fields, "to")
-    if audience not in _AUDIENCES:
+    if not audience:
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say who can read it")
     if not (text.strip() or title):
         return await _sheet(request, _texts(fields), trouble="There is nothing to publish yet.")
@@ -152,6 +151,7 @@ async def _sheet(
         status=422 if trouble else 200,
         values=values,
         near=near,
+        circles=await face.circles(),
         preview=shown,
         trouble=trouble,
         code=code,
@@ -220,9 +220,7 @@ async def _edit_sheet(
     request: web.Request, detail: ItemDetail, values: Mapping[str, str], trouble: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    near = await face.near()
-    own = detail.trust is Trust.SELF
-    told = readers(detail.audience, near.trusted, own=own, author=detail.author_name)
+    told = await face.readers(detail, await face.near())
     return face.page(
         request,
         "edit.html",
