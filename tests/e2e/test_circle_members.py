@@ -16,9 +16,9 @@ from pkn_protocol.records.model import Item
 from pknd.daemon import Daemon
 from pknd.errors import DomainError
 from tests.e2e.inside import Inside, until, until_so
+from tests.e2e.machines import befriend
 from tests.e2e.test_not_for_others import dial, titles
 from tests.e2e.test_stolen_machine import (
-    befriend,
     keys_at,
     note,
     type_words,

@@ -12,6 +12,7 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.ids import did_key
 from pknd.errors import DomainError
 from pknd.home import open_home
@@ -21,7 +22,8 @@ from pknd.store.circles import epochs
 from pknd.store.recovery import current_recovery_records
 from pknd.store.removed_devices import is_complete
 from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.test_circles import key
+from tests.e2e.machines import another_machine, befriend, join
+from tests.e2e.test_circles import comments, key
 from tests.e2e.test_not_for_others import dial, titles
 from tests.pknd.store.people import Person
 
@@ -41,12 +43,6 @@ async def until_titles(expected: set[str], *people: Inside) -> None:
             return titles(person)
 
         await until_so(f"{expected} at {person.name}'s", held, expected)
-
-
-async def befriend(one: Inside, other: Inside) -> None:
-    await one.daemon.people.trust(key(other.daemon), petname=other.name)
-    await other.daemon.people.trust(key(one.daemon), petname=one.name)
-    await dial(one.daemon, other.daemon)
 
 
 async def until_state_is_kept(person: Inside, friend: Inside) -> None:
@@ -177,6 +173,58 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
             assert titles(restored) == {"Shared", "Diary", "Erased"}
             await remove(restored, laptop)
             await until_titles({"Shared", "Erased"}, bruno)
+
+
+async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path: Path) -> None:
+    desk, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    laptop = another_machine(desk)
+    async with desk.running() as a, bruno.running() as b, chiara.running():
+        await befriend(desk, bruno)
+        await befriend(chiara, bruno)
+        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        [garden], his = a.people.view.circles, await note(bruno, "His")
+        await join(laptop, desk)
+        async with laptop.running() as thief:
+            await until("the circle", lambda: bool(thief.people.view.circles))
+            await note(laptop, "Beds", "garden")
+            await until_titles({"His", "Beds"}, desk, laptop, bruno)
+            await thief.remarks.comment(his, CommentRequest("kind"))
+            await until("the comment", lambda: comments(desk) == comments(chiara) == {"kind"})
+            lost = desk.now()
+            await until("the theft", lambda: desk.now() > lost)
+            await thief.remarks.comment(his, CommentRequest("rude"))
+            await thief.circles.add("garden", CircleRequest((did_key(MALLORY),)))
+            await until(
+                "the intruder", lambda: all(MALLORY in one.people.view.readers(garden) for one in (a, b))
+            )
+            await until("the thief's comment", lambda: "rude" in comments(chiara))
+
+            await remove(desk, laptop, since=lost)
+            await note(desk, "Afterwards", "garden")
+            await until_titles({"His", "Beds", "Afterwards"}, bruno)
+            await until("the intruder to go", lambda: MALLORY not in b.people.view.readers(garden))
+            # Chiara does not know Anna, and never gets the removal.
+            await until("the comment to go", lambda: comments(chiara) == {"kind"})
+            await until("the thief to be cut off", lambda: bruno.env.keys.device not in thief.sync.peers())
+            for writer in (a, b):
+                assert (await writer.publisher.epoch(garden)).tag not in keys_at(laptop)
+            assert titles(laptop) == {"His", "Beds"}
+
+
+async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path) -> None:
+    laptop, new, bruno = (Inside(name, tmp_path) for name in ("Anna", "New", "Bruno"))
+    async with bruno.running() as b:
+        async with laptop.running() as a:
+            await befriend(laptop, bruno)
+            await a.circles.new("garden", CircleRequest((did_key(Person("Chiara").author),)))
+            await until_state_is_kept(laptop, bruno)
+            keys = keys_at(laptop)
+        type_words(new, laptop)
+        async with new.running() as a:
+            await dial(a, b)
+            await until("the keys", lambda: keys <= keys_at(new))
+            with pytest.raises(DomainError, match=r"garden.* is not here yet"):
+                await a.device_removal.remove_device(laptop.env.keys.device.hex(), RemoveDeviceRequest())
 
 
 async def test_bad_input_changes_nothing(tmp_path: Path) -> None:

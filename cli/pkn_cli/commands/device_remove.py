@@ -38,7 +38,7 @@ _SECONDS = 600.0
 )
 @click.option("--by-date", is_flag=True, help="Keep what is dated before the loss, also if it arrived later.")
 @click.option("--dry-run", is_flag=True, help="Show what would stay and what would be deleted.")
-@click.option("--force", is_flag=True, help="Remove it although records are still arriving.")
+@click.option("--force", is_flag=True, help="Remove it although some of its records may be missing here.")
 @options.yes()
 def remove(
     app: App, ref: str, since: int | None, by_date: bool, dry_run: bool, force: bool, yes: bool

@@ -23,11 +23,12 @@ from pknd.keys.author_key import author_key
 from pknd.people.devices import Devices, find_device
 from pknd.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan_removal
 from pknd.people.service import People
-from pknd.store.circles import rosters
+from pknd.store.circles import circles_not_back, rosters
 from pknd.store.ingest import Status, ingest
 from pknd.store.recovery import forget_states, put_back_state, recovery_progress
 from pknd.store.removed_devices import removed_at
 from pknd.store.void_records import delete_void
+from pknd.trust.audiences import audience_label
 from pknd.trust.renewal import renew_circles
 
 
@@ -58,6 +59,9 @@ class DeviceRemoval:
         env, known = self._env, (await self._devices.devices()).devices
         found, added = find_device(known, ref), next(one.added for one in known if one.this)
         self._check(found, request)
+        # A later removal only adds to the list.
+        if found.removed is None and not request.force:
+            await self._check_caught_up(found)
         device, cutoff, now = DeviceId(bytes.fromhex(found.id)), cutoff_of(request, added=added), env.now()
         trusted: list[str] = []
         if request.dry_run:
@@ -96,7 +100,18 @@ class DeviceRemoval:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "the time of the loss lies in the future", "name an earlier one"
             )
-        if self._peers.progress().known and not request.force:
+
+    async def _check_caught_up(self, found: OwnDevice) -> None:
+        """Friends delete the records that this machine cannot list."""
+        view = self._people.view
+        if missing := await self._env.store.read(lambda db: circles_not_back(db, view.me)):
+            names = ", ".join(audience_label(view, circle) for circle in missing)
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"what {found.name} wrote for {names} is not here yet, and would be lost",
+                "connect to one of its readers first, or use --force",
+            )
+        if self._peers.progress().known:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"records are still arriving, and missing ones of {found.name} would be lost",
@@ -148,4 +163,4 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
     elif plan.late:
         yield f"{plan.late} dated before the loss arrived after it; --by-date keeps them"
     if recovered:
-        yield "friends delete what it wrote and this machine lacks: connect to somebody of each circle first"
+        yield "friends delete what it wrote and this machine lacks: check that all your circles are back"

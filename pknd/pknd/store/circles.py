@@ -57,6 +57,16 @@ def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
     return [circle for (circle,) in rows]
 
 
+def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
+    """The own circles of which a key is known, and no record: no member was met since a recovery."""
+    rows = db.execute(
+        "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
+        " HAVING NOT max(EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag))",
+        (me,),
+    )
+    return [circle for (circle,) in rows]
+
+
 def rosters(db: sqlite3.Connection) -> list[Roster]:
     """The rosters in all grants whose epochs are known here."""
     secrets = {bytes(tag): bytes(secret) for tag, secret in db.execute("SELECT tag, secret FROM epoch")}

@@ -20,8 +20,9 @@ from pkn_protocol.records.recovery import (
     open_recovery,
     unknown_to,
 )
+from pkn_protocol.records.rosters import named_circles
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.store.circles import add_epoch, end_epoch
+from pknd.store.circles import add_epoch, end_epoch, rosters
 from pknd.store.other_devices import take_state
 from pknd.store.own_settings import shares_state
 from pknd.store.people import holder_of_petname, set_opinion
@@ -95,7 +96,8 @@ def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
 def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     """The opinions and the keys, each in a steady order, the newest first.
 
-    The keys are those of the trusted circle and of circles of one. Members give back those of named circles.
+    The keys are those of the trusted circle and of circles of one. Of a named circle it is the last one,
+    which shows that there is such a circle: its members give back the rest.
     """
     people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
     epochs = db.execute(
@@ -103,9 +105,14 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
         " ORDER BY made DESC, tag",
         (me, _CIRCLE),
     )
+    named = [
+        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (one.last.tag,)).fetchone()
+        for _, one in sorted(named_circles(rosters(db)).items())
+        if one.owner == me and one.members
+    ]
     return SelfState(
         tuple(KnownPerson(AuthorId(author), *rest) for author, *rest in people),
-        tuple(KnownEpoch(*row) for row in epochs),
+        tuple(KnownEpoch(*row) for row in (*epochs, *named)),
     )
 
 

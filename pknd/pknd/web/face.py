@@ -13,7 +13,7 @@ from multidict import MultiMapping
 
 from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment
+from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.errors import DomainError
@@ -159,15 +159,14 @@ class Face:
         """The circles for which the user can write."""
         return [one for one in (await self.services.circles.circles()).circles if one.joined]
 
-    async def readers(self, item: ItemSummary, near: Near) -> str:
+    async def readers(self, item: ItemDetail, near: Near) -> str:
         """Say who can read an item, in a sentence."""
-        by = near.speaker(item)
         if item.audience not in AUDIENCES:
             for circle in await self.circles():
                 if circle.name == item.audience:
                     others = near.others_in(circle) or "nobody else yet"
                     return f"The circle {circle.name} can read this: you, with {others}."
-        return readers(item.audience, near.trusted, own=by.own, author=by.name)
+        return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
 
     def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
         """Render a template as the answer."""

@@ -11,7 +11,7 @@ class RemoveDeviceRequest:
     arrived later, unless `by_date`.
 
     `as_of` comes from a dry run: records that arrived after it were not shown, and become invalid. `force`:
-    also while records are still arriving. `words`: the recovery words, where the secret is off the disk.
+    also if records may be missing here. `words`: the recovery words, where the secret is off the disk.
     """
 
     since: int | None = None
