@@ -25,6 +25,7 @@ BENCHMARKS = (
     "freshness",
     "idle",
     "bulk",
+    "reach",
     "search_quality",
     "people_quality",
     "fanout_simulation",

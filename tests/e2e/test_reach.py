@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import contextlib
 import random
+import re
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from pkn_protocol.records.ids import did_key
+from pknd.reach.direct import CALLER_BURST
+from tests.conftest import REPOSITORY
+from tests.e2e import lying_friend
 from tests.e2e.harness import running, trust_each_other, wait_for
 from tests.e2e.internet import Machine, internet
+from tests.pknd.channel.party import Party
 
 pytestmark = pytest.mark.needs("routers")
 long = pytest.mark.long
@@ -258,3 +266,52 @@ def test_the_setting_relayed_keeps_the_address_from_friends_and_off_ends_the_mee
             anna.wait_for_way(bruno, None)
             anna.set("reach", "direct")
             anna.wait_for_way(bruno, "direct")
+
+
+@long
+@pytest.mark.parametrize("trusted", [True, False], ids=["friend", "stranger"])
+def test_false_addresses_cause_few_packets_none_at_home_and_hinder_no_meeting(
+    tmp_path: Path, trusted: bool
+) -> None:
+    with internet(tmp_path) as net:
+        hugo, anna, bruno = (
+            net.server("Hugo"),
+            net.laptop("Anna", net.home()),
+            net.laptop("Bruno", net.home()),
+        )
+        liar, false_hosts = net.server("Liar"), (net.site().address, "192.168.1.1")
+        counters = "".join(
+            f"ip daddr {host} tcp dport {lying_friend.FALSE_PORT} counter;" for host in false_hosts
+        )
+        anna.namespace.run(
+            "nft", f"table ip sent {{ chain counted {{ type filter hook output priority 0; {counters} }}; }}"
+        )
+        with friends_of(hugo, anna), faultless(bruno):
+            trust_each_other(hugo, anna, bruno)
+            if trusted:
+                anna.pkn("trust", did_key(Party(lying_friend.NAME).author), "Liar", "--yes")
+            claimed = bruno.get("status")
+            words = (
+                sys.executable,
+                "-m",
+                lying_friend.__name__,
+                claimed["device"],
+                claimed["id"],
+                *false_hosts,
+            )
+            with subprocess.Popen(
+                [*liar.command_prefix, *words], stdout=subprocess.PIPE, cwd=REPOSITORY
+            ) as lying:
+                assert lying.stdout is not None
+                lying.stdout.readline()
+                anna.dial(liar)
+                agreed = int(lying.stdout.readline())
+            bruno.dial(hugo)
+            anna.wait_for_way(bruno, "direct")
+            exchange_files(anna, bruno)
+            outside, at_home = map(
+                int, re.findall(r"packets (\d+)", anna.namespace.run("nft", "list ruleset"))
+            )
+            assert agreed == (CALLER_BURST if trusted else 0)
+            assert agreed <= outside <= 6 * agreed
+            assert at_home == 0

@@ -25,12 +25,14 @@ from pknd.reach.introducer import Introducer
 from pknd.reach.meetings import Meetings
 from pknd.reach.memory import Memory
 from pknd.reach.own_addresses import OwnAddresses
-from pknd.reach.requests import Declined, Request, Requests
+from pknd.reach.requests import Declined, RateLimit, Request, Requests
 from pknd.reach.tasks import Tasks
 from pknd.trust.view import CurrentView
 
 _LEAST_PAUSE_SECONDS = 0.1
 """Changes are gathered for so long, so that a flood of them costs no more than a few."""
+_STRANGER_BURST, _STRANGER_RATE = 16, 0.1
+"""Messages of an untrusted device that are acted upon at once. Further ones wait for the next turn."""
 _MOST_PAUSE_SECONDS = 30.0
 """Some changes come without an event: an invitation expires, or a circle gets a member."""
 
@@ -64,6 +66,7 @@ class Reach:
         self._offer = m.Offer()
         self._tasks = tasks = Tasks()
         self._requests = requests = Requests(env.monotonic)
+        self._strangers = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
         self.memory = memory = Memory(env)
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
@@ -121,7 +124,10 @@ class Reach:
             self.introducer.note(link, message)
         else:
             self.friends.note(link, message)
-        self._wake.set()
+        with contextlib.suppress(Declined):
+            if not self.friends.trusts(link):
+                self._strangers.take(link.peer.device)
+            self._wake.set()
 
     async def answer(self, link: Link, request: Request) -> m.Arranged:
         """Answer a request; raises ChannelError if the peer makes too many."""
