@@ -129,7 +129,7 @@ def _memory() -> Iterator[Figure]:
 def _publish(author: Machine, reader: Machine, size: int) -> str:
     path = author.home.with_name(f"{time.monotonic_ns()}.bin")
     path.write_bytes(os.urandom(size))
-    item = str(author.pkn("publish", str(path))["id"])
+    item = str(author.pkn("publish", str(path), "--to", "public")["id"])
     wait_for("the record", lambda: item in str(reader.get("items")))
     return item
 
@@ -137,7 +137,7 @@ def _publish(author: Machine, reader: Machine, size: int) -> str:
 def _fetch(reader: Machine, item: str) -> float:
     """Read a content through the daemon, and return the MB a second."""
     began = time.perf_counter()
-    with reader.control.content(path_of("items", item, "content")) as content:
+    with reader.control.content(path_of("items", item, "payload")) as content:
         size = sum(map(len, content.pieces()))
     return size / 1e6 / (time.perf_counter() - began)
 

@@ -88,9 +88,12 @@ def test_the_port_is_open_while_the_daemon_runs(method: str, tmp_path: Path) -> 
         with running(ann, ben):
             wait_for_log(ann, f"address={OUTER}:7867 method={method}")
             assert ben.pkn("connect", OUTER)["author"] == ann.id
-            ann.pkn("config", "set", "open_port", "false")
+            assert ann.pkn("status")["reach"]["summary"] == f"reachable at {OUTER}:7867 (opened by {method})"
+            assert f"{OUTER}:7867" in ann.pkn("invite")["addresses"]
+            setting, value = ("reach", "relayed") if method == "PCP" else ("open_port", "false")
+            ann.pkn("config", "set", setting, value)
             wait_for("the port to close", lambda: forwarded(router) == 0)
-            ann.pkn("config", "set", "open_port", "true")
+            ann.pkn("config", "unset", setting)
             wait_for("the port to open", lambda: ann.log_path.read_text().count(f"7867 method={method}") == 2)
             assert forwarded(router) == 1
             ann.stop()
@@ -110,4 +113,5 @@ def test_a_refusal_is_told(tmp_path: Path) -> None:
         ann = HostNode("Ann", tmp_path, machine)
         with running(ann):
             wait_for_log(ann, REFUSED)
+            assert REFUSED in ann.pkn("status")["reach"]["summary"]
             assert forwarded(router) == 0

@@ -71,7 +71,7 @@ class Direct:
 
         `slow` is called if none has begun after `PATIENCE_SECONDS`. Raises OSError.
         """
-        itself = link.peer.device == contact.device
+        itself, interfaces = link.peer.device == contact.device, self._addresses.interfaces
         self._check_consent(link, None if itself else contact)
         self._offers.take(link.peer.author)
         with reserve_port() as reserved:
@@ -82,7 +82,8 @@ class Direct:
             punches = [(Way.PUNCHED, partial(_punch, mine, target, CALLER_TRIES)) for target in targets]
             timer = asyncio.get_running_loop().call_later(PATIENCE_SECONDS, slow)
             await self._connect(contact, [*self._dials(mine, theirs, local=itself), *punches], timer.cancel)
-        if targets:
+        # A failure on the network before says nothing about this one.
+        if targets and interfaces == self._addresses.interfaces:
             self._memory.note_punch(contact.device, worked=self.is_direct(contact.device))
 
     async def another(self, link: Link) -> socket.socket:
