@@ -38,7 +38,17 @@ from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree,
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from tests.vectors import channel, connection, invitations, reach, reconciliation, recovery, relayed, removal
+from tests.vectors import (
+    channel,
+    connection,
+    devices,
+    invitations,
+    reach,
+    reconciliation,
+    recovery,
+    relayed,
+    removal,
+)
 
 FOLDER = Path(__file__).resolve().parent
 AUTHOR = Ed25519Key.from_seed(b"author of vectors".ljust(32, b"."))
@@ -347,6 +357,7 @@ def files() -> dict[str, Any]:
         ],
         "payloads.json": payload_vectors(),
         "circles.json": circle_vectors(),
+        "devices.json": devices.files(),
         "recovery.json": recovery.files(),
         "removal.json": removal.files(),
         "relayed.json": relayed.files(),

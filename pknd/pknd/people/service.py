@@ -35,6 +35,7 @@ from pknd.store.people import (
 from pknd.store.records import items_by_author
 from pknd.store.relayed import name_passed_on
 from pknd.store.removal import remove_author
+from pknd.store.removed_devices import removed_at
 from pknd.store.versions import set_near
 from pknd.trust.circles import (
     TRUSTED,
@@ -43,7 +44,7 @@ from pknd.trust.circles import (
     members_changed,
     write_grants,
 )
-from pknd.trust.named_circles import admit_devices, remove_from_circles
+from pknd.trust.named_circles import admit_devices, forked_circles, merge_circles, remove_from_circles
 from pknd.trust.renewal import renew_circles, renewals_due
 from pknd.trust.view import PeopleView, read_view
 
@@ -76,6 +77,10 @@ class People:
         grants: list[Record] = []
         if await self._env.store.read(lambda db: renewals_due(db, self._env)):
             grants = await self._env.store.write(lambda db: renew_circles(db, self._env))
+        if await self._env.store.read(
+            lambda db: forked_circles(db, me) and not removed_at(db, me, self._env.keys.device)
+        ):
+            grants += await self._env.store.write(lambda db: merge_circles(db, self._env))
         view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
         if await self._env.store.read(lambda db: free_names(db, view)):
             now = self._env.now()

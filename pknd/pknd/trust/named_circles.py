@@ -12,7 +12,9 @@ from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.model import Device, Grant, Record
+from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.rosters import (
     ROSTER_FIELD,
     NamedCircle,
@@ -45,7 +47,14 @@ def write_roster(
     circle = named_circle(me, name)
     before = named_circles(rosters(db)).get(circle)
     held = epochs_of(db, me, circle)
-    farewell = [] if before is None else _farewell(db, env, before, members)
+    if before is None:
+        membership = Membership().changed((), members, env.now())
+    else:
+        membership = before.last.membership.changed(
+            before.members, members, max(env.now(), before.last.time + 1)
+        )
+        begin |= before.is_forked
+    farewell = [] if before is None else _farewell(db, env, before, members, membership)
     # Any other key than that of the last roster may be known to somebody who has left since.
     if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
         begin_epoch(db, env, circle)
@@ -59,14 +68,22 @@ def write_roster(
         epoch,
         members,
         earlier=[one.key for one in held[1:] if _may_all_read(one, numbers, members)],
-        extra={ROSTER_FIELD: seal_roster(name, number, members, owner=me, epoch=epoch, nonce=nonce)},
+        extra={
+            ROSTER_FIELD: seal_roster(
+                name, number, members, owner=me, epoch=epoch, nonce=nonce, membership=membership
+            )
+        },
         # The last roster counts, also if the clock was set back.
         not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
     )
 
 
 def _farewell(
-    db: sqlite3.Connection, env: Environment, circle: NamedCircle, members: Mapping[AuthorId, int]
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: NamedCircle,
+    members: Mapping[AuthorId, int],
+    membership: Membership,
 ) -> list[Record]:
     """End an epoch with a roster for those who leave: they cannot read the next one."""
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
@@ -74,7 +91,9 @@ def _farewell(
         return []
     staying = {one: first for one, first in last.members.items() if one in members}
     nonce = env.random_bytes(NONCE_BYTES)
-    roster = seal_roster(last.name, last.number, staying, owner=last.owner, epoch=epoch.key, nonce=nonce)
+    roster = seal_roster(
+        last.name, last.number, staying, owner=last.owner, epoch=epoch.key, nonce=nonce, membership=membership
+    )
     return sign_grants(
         db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
     )
@@ -113,6 +132,26 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
             staying = {one: first for one, first in circle.last.members.items() if one != person}
             grants += write_roster(db, env, circle.name, staying, begin=True)
     return grants
+
+
+def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
+    """Find the own circles that two devices have changed at once: their rightful members, by name."""
+    blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
+    return {
+        circle.name: {one: first for one, first in circle.last.members.items() if one not in blocked}
+        for circle in named_circles(one for one in rosters(db) if one.owner == me).values()
+        if circle.is_forked or circle.members & blocked
+    }
+
+
+def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
+    """Give each forked circle one roster and a key that no former member has; return the grants."""
+    forked = forked_circles(db, env.keys.author)
+    return [
+        grant
+        for name, members in forked.items()
+        for grant in write_roster(db, env, name, members, begin=True)
+    ]
 
 
 def next_number(circle: NamedCircle | None) -> int:
@@ -159,7 +198,7 @@ def take_rosters(
         is_last = roster.tag == circle.last.tag
         key = keys[roster.tag]
         new |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
-        new |= circle.id not in known or known[circle.id].last.order < roster.order
+        new |= circle.id not in known or known[circle.id].last != circle.last
     return new
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from base64 import b32encode
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from unicodedata import normalize
 
@@ -20,14 +20,14 @@ from pkn_protocol.records.cbor import BadEncoding, decode, encode
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.membership import MOST_MEMBERS as MOST_MEMBERS
+from pkn_protocol.records.membership import Membership, merged_members, read_membership
 from pkn_protocol.records.model import Grant, Record
 
 ROSTER_FIELD = "roster"
 """Of a grant: name and members of the circle, readable with the epoch's key."""
 CIRCLE_NAME_BYTES = 32
 """With the 27 characters before it, a name fits into `audience`."""
-MOST_MEMBERS = 50
-"""People beside the owner: their keys fit into each grant."""
 MOST_EPOCHS = 65_535
 _FIRST_BYTES = 2
 _ENTRY_BYTES = KEY_BYTES + _FIRST_BYTES
@@ -52,6 +52,7 @@ class Roster:
     tag: bytes
     time: int
     id: Cid
+    membership: Membership = field(default_factory=Membership)
 
     @property
     def circle(self) -> str:
@@ -67,10 +68,12 @@ class Roster:
 @dataclass(frozen=True, slots=True)
 class NamedCircle:
     """A circle as the known rosters make it. `last` is the one that counts; `epochs` has the number of each
-    known epoch by its tag."""
+    known epoch by its tag. `is_forked`: `last` was written without knowledge of another device's change, and
+    has the members of both here."""
 
     last: Roster
     epochs: Mapping[bytes, int]
+    is_forked: bool = False
 
     @property
     def id(self) -> str:
@@ -127,7 +130,14 @@ def is_circle_name(name: str) -> bool:
 
 
 def seal_roster(
-    name: str, number: int, members: Mapping[AuthorId, int], *, owner: AuthorId, epoch: EpochKey, nonce: bytes
+    name: str,
+    number: int,
+    members: Mapping[AuthorId, int],
+    *,
+    owner: AuthorId,
+    epoch: EpochKey,
+    nonce: bytes,
+    membership: Membership | None = None,
 ) -> bytes:
     """The field `roster` of a grant; `nonce`: 24 random bytes.
 
@@ -137,8 +147,9 @@ def seal_roster(
     if not is_circle_name(name) or len(members) > MOST_MEMBERS or number > MOST_EPOCHS:
         raise ValueError("a circle with this name, or so many members or epochs, cannot be written")
     listed = b"".join(key + members[key].to_bytes(_FIRST_BYTES, "big") for key in sorted(members))
+    times = {} if membership is None else membership.fields(sorted(members))
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        encode({"name": name, "number": number, "members": listed}),
+        encode({"name": name, "number": number, "members": listed, **times}),
         epoch.tag + owner,
         nonce,
         _roster_key(epoch, nonce),
@@ -162,14 +173,15 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         name = fields.text("name", CIRCLE_NAME_BYTES)
         number = fields.integer("number", 0, MOST_EPOCHS)
         listed = fields.bytes("members", 0, MOST_MEMBERS * _ENTRY_BYTES)
+        entries = [listed[at : at + _ENTRY_BYTES] for at in range(0, len(listed), _ENTRY_BYTES)]
+        membership = read_membership(fields, [AuthorId(one[:KEY_BYTES]) for one in entries])
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
     if not is_circle_name(name) or len(listed) % _ENTRY_BYTES:
         return None
-    entries = [listed[at : at + _ENTRY_BYTES] for at in range(0, len(listed), _ENTRY_BYTES)]
     members = {AuthorId(one[:KEY_BYTES]): int.from_bytes(one[KEY_BYTES:], "big") for one in entries}
     members.pop(grant.author, None)
-    return Roster(grant.author, name, number, members, epoch.tag, grant.time, grant.id)
+    return Roster(grant.author, name, number, members, epoch.tag, grant.time, grant.id, membership)
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
@@ -183,7 +195,10 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
         epochs: dict[bytes, int] = {}
         for roster in known:
             epochs[roster.tag] = min(roster.number, epochs.get(roster.tag, roster.number))
-        found[circle] = NamedCircle(max(known, key=lambda roster: roster.order), epochs)
+        known.sort(key=lambda roster: roster.order)
+        members, membership = merged_members([(one.members, one.membership) for one in known])
+        last = replace(known[-1], members=members, membership=membership)
+        found[circle] = NamedCircle(last, epochs, is_forked=last != known[-1])
     return found
 
 

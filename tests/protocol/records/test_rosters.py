@@ -12,6 +12,7 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.model import Grant, Record
 from pkn_protocol.records.rosters import (
     MOST_MEMBERS,
@@ -115,7 +116,10 @@ def test_some_names_are_none(name: str) -> None:
 def test_the_largest_roster_fits_into_a_grant() -> None:
     members = {AuthorId(bytes((n,)) * 32): 65535 for n in range(MOST_MEMBERS)}
     body = Grant(FIRST.tag, FIRST.epoch_id, (b"x" * 80,) * 128, b"e" * 2088, 9)
-    roster = seal_roster("g" * 32, 65535, members, owner=OWNER, epoch=FIRST, nonce=b"n" * 24)
+    times = Membership().changed([AuthorId(bytes((n, 0)) * 16) for n in range(1, 51)], members, 2**47)
+    roster = seal_roster(
+        "g" * 32, 65535, members, owner=OWNER, epoch=FIRST, nonce=b"n" * 24, membership=times
+    )
     replaces = tuple(Cid(b"\x01\x71\x12\x20" + bytes((n,)) * 32) for n in range(16))
     extra: dict[str, Value] = {ROSTER_FIELD: roster}
     sign_record(author=OWNER, key=DEVICE, time=2**47, kind="grant", body=body, replaces=replaces, extra=extra)

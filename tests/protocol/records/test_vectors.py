@@ -30,6 +30,7 @@ def read(name: str) -> Any:
         "payloads.json",
         "circles.json",
         "relayed.json",
+        "devices.json",
         "reconciliation.json",
         "channel.json",
         "connection.json",
