@@ -28,6 +28,7 @@ WAYS: Mapping[Step, Way] = {
     Step.BLOCK_PERSON: Way("See this person", "/people/{person}"),
     Step.UNBLOCK_PERSON: Way("See this person", "/people/{person}"),
     Step.LIST_CIRCLES: Way("See your circles", "/circles"),
+    Step.LIST_DEVICES: Way("See your machines", "/devices"),
     Step.LIST_PEERS: Way("See the machines around yours", "/machine"),
     Step.CONNECT: Way("Find somebody by their address", "/people#invite"),
     Step.CHANGE_SETTING: Way("See the settings", "/machine#settings"),

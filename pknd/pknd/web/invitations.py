@@ -47,8 +47,8 @@ async def _show(request: web.Request) -> web.StreamResponse:
 async def _remove(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    await face.services.invitations.remove(int(request.match_info["number"]))
-    return go_to("/people")
+    gone = await face.services.invitations.remove(int(request.match_info["number"]))
+    return go_to("/devices" if gone.kind == "device" else "/people")
 
 
 async def _connect(request: web.Request) -> web.StreamResponse:

@@ -13,7 +13,19 @@ from pkn_protocol.control.status import LogLevel
 from pknd import log
 from pknd.control.acts import Acts
 from pknd.control.replies import explained
-from pknd.web import circles, feeds, home, invitations, machine, people, reading, searching, versions, writing
+from pknd.web import (
+    circles,
+    devices,
+    feeds,
+    home,
+    invitations,
+    machine,
+    people,
+    reading,
+    searching,
+    versions,
+    writing,
+)
 from pknd.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.web.page import HOST
 
@@ -55,7 +67,19 @@ def application(face: Face, acts: Acts) -> web.Application:
     made = web.Application(middlewares=[_guarded, _errors_as_pages], client_max_size=_FORM_BYTES)
     made[FACE] = face
     made.on_response_prepare.append(_with_headers)
-    faces = (home, searching, reading, writing, versions, people, circles, invitations, machine, feeds)
+    faces = (
+        home,
+        searching,
+        reading,
+        writing,
+        versions,
+        people,
+        circles,
+        invitations,
+        machine,
+        devices,
+        feeds,
+    )
     routes = [route for part in faces for route in part.routes()]
     made.add_routes([web.get("/enter/{token}", _enter), web.static("/static", _STATIC)])
     for route in routes:

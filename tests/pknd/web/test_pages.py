@@ -12,6 +12,7 @@ import pytest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from tests.e2e.inside import Inside
+from tests.e2e.machines import another_machine, join
 from tests.pknd.capture.test_pictures import MAKER, photo
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
@@ -373,3 +374,15 @@ async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(browser:
     assert "Add flock.png again." in pages[1]
     [picture] = re.findall(r'<img src="(/items/\w+)/content"', pages[0])
     assert (await browser.get(picture))[0] == 200
+
+
+async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browser: Browser) -> None:
+    found = re.search(r"pkn up --join (PKN\w+)", (await browser.send("/devices/invite"))[1])
+    assert found is not None
+    await join(another_machine(anna), anna, found[1])
+    path = f"/devices/{anna.env.keys.device.hex()}/name"
+    _, page = await browser.send(path, name="<b>desk")
+    assert "&lt;b&gt;desk" in page and "Not met yet" in page
+    assert (await browser.send(path, name=" "))[0] == 422
+    await anna.daemon.identity.remove_author_secret()
+    assert "24 recovery words" in (await browser.get("/devices"))[1]
