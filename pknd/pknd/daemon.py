@@ -28,6 +28,7 @@ from pknd.contents.block_provider import BlockProvider
 from pknd.contents.fetcher import Fetcher
 from pknd.contents.sketch_check import SketchCheck
 from pknd.control.server import serving
+from pknd.devices.duplicates import DuplicateItems
 from pknd.devices.exchange import StateExchange
 from pknd.devices.inviting import DeviceInvitations
 from pknd.environment import Environment
@@ -321,6 +322,7 @@ class Daemon:
         network, sync, fetcher = self.network, self.sync, self.fetcher
         holders = partial(online_holders, network, env.keys.device)
         self.circles = NamedCircles(env, people)
+        self.duplicates = DuplicateItems(env, publisher)
         self.devices = Devices(env, network.is_connected)
         self.queries = queries = Queries(env, config, people, network, sync, fetcher.withheld, holders)
         discovering = Discovering(env, config, people, holders)
@@ -396,6 +398,7 @@ class Daemon:
             circles=self.circles,
             devices=self.devices,
             device_removal=self.device_removal,
+            duplicates=self.duplicates,
             device_invitations=self.device_invitations,
             invitations=self.invitations,
             joins=joins,

@@ -14,7 +14,13 @@ from typing import Protocol
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.circles import Circle, CircleRequest, Circles
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
-from pkn_protocol.control.devices import InviteDeviceRequest, OwnDevice, OwnDevices
+from pkn_protocol.control.devices import (
+    Duplicates,
+    DuplicatesRequest,
+    InviteDeviceRequest,
+    OwnDevice,
+    OwnDevices,
+)
 from pkn_protocol.control.discovering import Experts, Related, WhoRequest
 from pkn_protocol.control.exporting import (
     BundleRequest,
@@ -324,6 +330,10 @@ class DeviceInvitationsService(Protocol):
     async def invite_device(self, request: InviteDeviceRequest) -> Invitation: ...
 
 
+class DuplicatesService(Protocol):
+    def duplicates(self, request: DuplicatesRequest) -> AsyncGenerator[Progress | Duplicates, None]: ...
+
+
 class InvitationsService(Protocol):
     async def invite(self, request: InviteRequest) -> Invitation: ...
 
@@ -402,6 +412,7 @@ class Services:
     devices: DevicesService
     device_removal: DeviceRemovalService
     device_invitations: DeviceInvitationsService
+    duplicates: DuplicatesService
     invitations: InvitationsService
     joins: JoinsService
     peers: PeersService

@@ -12,11 +12,20 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import ago
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
 from pkn_cli.words import with_words
+from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.devices import InviteDeviceRequest, OwnDevice, OwnDevices, RenameDeviceRequest
+from pkn_protocol.control.devices import (
+    Duplicates,
+    DuplicatesRequest,
+    InviteDeviceRequest,
+    OwnDevice,
+    OwnDevices,
+    RenameDeviceRequest,
+)
 from pkn_protocol.control.invitations import Invitation
 
 
@@ -100,7 +109,35 @@ def rename(app: App, ref: str, name: str) -> None:
     app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
 
 
-for _subcommand in (invite, list_devices, rename, remove):
+@command(
+    "duplicates",
+    prints="a table of the files that are two items, and what becomes of this machine's copy.",
+    examples=["pkn device duplicates", "pkn device duplicates --retract"],
+)
+@click.option("--retract", is_flag=True, help="Retract the spare copies for good.")
+def duplicates(app: App, retract: bool) -> None:
+    """Find files that two of your machines have both imported.
+
+    Run it on the machine that imported later, after the two have met. With --retract its files continue the
+    items of the other machine. A copy with edits, remarks or links to it stays.
+    """
+    reply = run_work(app, path_of("devices", "duplicates"), to_json(DuplicatesRequest(retract)), "comparing")
+    if app.json:
+        app.print_json(reply)
+        return
+    found, fate = read(Duplicates, reply).duplicates, "retracted" if retract else "spare"
+    if not found:
+        app.note("no file of this machine is two items")
+        return
+    rows = [
+        [item_ref(one.item), harmless(one.path), f"stays: {one.kept}" if one.kept else fate] for one in found
+    ]
+    print_table(["item", "file", "copy"], rows, flexible=1, spare=(0,))
+    if not retract and not all(one.kept for one in found):
+        app.note(f"to retract the spare copies: {app.typed('device duplicates --retract')}")
+
+
+for _subcommand in (invite, list_devices, rename, remove, duplicates):
     device.add_command(_subcommand)
 
 COMMAND = device

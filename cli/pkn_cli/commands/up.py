@@ -62,8 +62,8 @@ def up(
 
     --recover is for a new machine, after the loss of the old one. It asks for your 24 recovery words, or
     reads them from standard input. Then connect to a friend. Your name, the people you trust, and your items
-    for everybody and for trusted people come back from there. Private items come back only from a backup: pkn
-    restore.
+    for everybody and for trusted people come back from there. Private items come back only from another
+    machine of yours, or from a backup: pkn restore.
     """
     if invitation is not None and (recover or new_key or name is not None):
         raise click.UsageError(

@@ -122,10 +122,16 @@ def plan_file(
         return Plan(file, audience, why, source, left=was)
     # A page's other authors go on beside the file, and are merged by hand.
     own = [one for one in versions(db, source.item) if one.record.author == held.record.author]
-    newest = next((one for one in own if one.head), own[0]).record.id
-    same = source.digest == file.digest and source.path.name == file.path.name and is_here(db, held)
+    newest = next((one for one in own if one.head), own[0]).record
+    # A file gives back a missing content, but not one that a later version has replaced.
+    is_replaced = isinstance(newest.body, Item) and newest.body.payload != held.record.body.payload
+    same = (
+        source.digest == file.digest
+        and source.path.name == file.path.name
+        and (is_replaced or is_here(db, held))
+    )
     same = same and not (traces and _lacks_traces(held.record.body, file.path))
-    return Plan(file, audience, why, source, newest, is_same=same)
+    return Plan(file, audience, why, source, newest.id, is_same=same)
 
 
 def _lacks_traces(item: Item, path: Path) -> bool:

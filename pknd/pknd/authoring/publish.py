@@ -158,7 +158,7 @@ def plan(
             )
         )
     source, returned = source_of(db, file), ReturnedItems(db, me)
-    source = source or returned.take(db, file, alone)
+    source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
     readers = Readers(default, request.audience, captured.audience)
     planned = plan_file(db, file, readers, source, traces=request.keep_metadata)
     newest = None if planned.before is None else get(db, planned.before)

@@ -1,22 +1,23 @@
-"""Own items that came back from friends: which file each of them was published from."""
+"""Own items that came from friends or other devices: which file each of them was published from."""
 
 from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
 
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pknd.authoring.payloads import content_sizes, is_content_of
 from pknd.capture.captured import Captured
-from pknd.store.records import get_row
+from pknd.store.own_settings import shares_state
+from pknd.store.records import get_row, versions
 from pknd.store.recovery import recovery_progress
 from pknd.store.sources import Source, SourceFile
 
 
 class ReturnedItems:
-    """Own items that no file is noted for, of a home that lost its database; of other homes none.
+    """Own items that no file is noted for, of a home that lost its database or is one of several.
 
     `found` are the files that were met again, each with its item.
     """
@@ -26,13 +27,17 @@ class ReturnedItems:
         self._rows: dict[int, list[int]] = {}
         """By the size of their content, as far as no file had that size."""
         self._named: dict[tuple[int, str | None], list[Record]] = {}
-        if recovery_progress(db) is None:
+        self._me = me
+        self._taken: set[Cid] = set()
+        self._is_shared = shares_state(db)
+        if recovery_progress(db) is None and not self._is_shared:
             return
+        # A file here may be older than the item that another machine has gone on with.
         for length, row in db.execute(
             "SELECT payload.size, record.rowid FROM payload JOIN record ON record.rowid = payload.record"
-            " WHERE record.author = ? AND record.head AND record.shown"
-            " AND record.item NOT IN (SELECT item FROM source) ORDER BY record.rowid",
-            (me,),
+            " WHERE record.author = ? AND (record.head OR ?) AND record.shown"
+            " AND record.item NOT IN (SELECT item FROM source) ORDER BY NOT record.head, record.rowid",
+            (me, self._is_shared),
         ):
             self._rows.setdefault(length, []).append(row)
 
@@ -43,7 +48,8 @@ class ReturnedItems:
             return None
         alike = [record for size in content_sizes(captured) for record in self._with(db, size, captured.name)]
         for record in sorted(alike, key=lambda one: not _says_the_same(one, captured)):
-            if _has_content(record, captured):
+            if record.item_id not in self._taken and has_content(record, captured):
+                self._taken.add(record.item_id)
                 self._named[_place_of(record)].remove(record)
                 # With no digest it counts as changed, and its next version says what the file says.
                 digest = file.digest if _says_the_same(record, captured) else b""
@@ -51,6 +57,18 @@ class ReturnedItems:
                 self.found.append(source)
                 return source
         return None
+
+    def caught_up(
+        self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
+    ) -> Source:
+        """Go on from the current version of a changed file, if another machine has published that change."""
+        if self._is_shared and source.digest != file.digest and source.path == file.path:
+            for record in (one.record for one in versions(db, source.item) if one.head):
+                is_other = record.author == self._me and record.id != source.record
+                if is_other and _says_the_same(record, captured) and has_content(record, captured):
+                    self.found.append(Source(file, source.item, record.id))
+                    return self.found[-1]
+        return source
 
     def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
         """List the items that have a content of so many bytes, and the name."""
@@ -81,7 +99,8 @@ def _says_the_same(record: Record, captured: Captured) -> bool:
     )
 
 
-def _has_content(record: Record, captured: Captured) -> bool:
+def has_content(record: Record, captured: Captured) -> bool:
+    """Tell whether a version has exactly the content of a file; reads and hashes it."""
     item = record.body
     if not isinstance(item, Item) or (payload := item.payload) is None:
         return False

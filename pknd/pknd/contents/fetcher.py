@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import sqlite3
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -42,6 +43,8 @@ _SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
 _LOOKS, _BATCH = 1000, 32
 _AT_ONCE = 4
+_KEPT_FREE = 2 * 1024**3
+"""Bytes: the films of the user's large machine must not fill the small one."""
 _MOST_PASSED = 50_000
 
 
@@ -126,10 +129,12 @@ class Fetcher:
                 async with asyncio.timeout(BACKGROUND_EVERY_S):
                     await self._wake.wait()
             except TimeoutError:
-                pass
+                if self._env.keys.author in self._network.authors():
+                    # Another device of the user may have fetched them meanwhile.
+                    self._not_had[1].clear()
             self._wake.clear()
             await self._records_come_first()
-            if self._links() and await self._room.has_room():
+            if self._links():
                 await self._background()
 
     async def _records_come_first(self) -> None:
@@ -213,7 +218,8 @@ class Fetcher:
         return fetching
 
     async def _run(self, download: ContentDownload, held: Held, size: int) -> bool:
-        if size > BACKGROUND_BYTES:
+        # The ceiling is for the contents of others.
+        if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
         try:
@@ -246,6 +252,8 @@ class Fetcher:
             self._not_had = (devices, set())
         tried: set[Cid] = set()
         while True:
+            if not await self._room.has_room():
+                near = set()
             without = frozenset(tried | self._passed | self._not_had[1])
             looked = await self._env.store.read(
                 partial(_wanted_unasked, me=view.me, near=near, without=without)
@@ -257,14 +265,24 @@ class Fetcher:
             self._not_had[1].update(held.record.id for held in looked.texts if held.record.author == view.me)
             await self._fetch_short_texts(looked.texts)
             await self._records_come_first()
-            if not await self._room.has_room():
-                return
+
+    async def _fits(self, held: Held) -> bool:
+        """Tell whether a content may be fetched unasked, beside those that are in progress."""
+        item = held.record.body
+        if not isinstance(item, Item) or item.payload is None or item.payload.size <= BACKGROUND_BYTES:
+            return True
+        free = (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free
+        return (
+            item.payload.size + sum(one.download.total for one in self._running.values()) < free - _KEPT_FREE
+        )
 
     async def _fetch_short_texts(self, wanted: Sequence[Held]) -> None:
         slots = asyncio.Semaphore(_AT_ONCE)
 
         async def one(held: Held) -> None:
             async with slots:
+                if not await self._fits(held):
+                    return
                 few = len(self._running) < _MOST_BESIDE
                 patience = _SHORT_PATIENCE_S if few else _BACKGROUND_PATIENCE_S
                 try:

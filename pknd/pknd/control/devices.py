@@ -4,14 +4,21 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from pkn_protocol.control.devices import InviteDeviceRequest, RenameDeviceRequest
+from pkn_protocol.control.devices import DuplicatesRequest, InviteDeviceRequest, RenameDeviceRequest
 from pknd.control.acts import Acts
-from pknd.control.replies import reply
+from pknd.control.replies import Streams, reply
 from pknd.control.requests import Parameters, read_shape, reference
-from pknd.services import DeviceInvitationsService, DevicesService
+from pknd.control.work import work_events
+from pknd.services import DeviceInvitationsService, DevicesService, DuplicatesService
 
 
-def routes(devices: DevicesService, invitations: DeviceInvitationsService, acts: Acts) -> list[web.RouteDef]:
+def routes(
+    devices: DevicesService,
+    invitations: DeviceInvitationsService,
+    duplicates: DuplicatesService,
+    acts: Acts,
+    streams: Streams,
+) -> list[web.RouteDef]:
     async def show_all(request: web.Request) -> web.StreamResponse:
         Parameters(request).done()
         return reply(await devices.devices())
@@ -23,7 +30,12 @@ def routes(devices: DevicesService, invitations: DeviceInvitationsService, acts:
     async def invite(request: web.Request) -> web.StreamResponse:
         return reply(await invitations.invite_device(await read_shape(request, InviteDeviceRequest)), 201)
 
+    async def find_duplicates(request: web.Request) -> web.StreamResponse:
+        wanted = await read_shape(request, DuplicatesRequest)
+        return await streams.answer(request, work_events(duplicates.duplicates(wanted)))
+
     return [
+        web.post("/v1/devices/duplicates", find_duplicates),
         web.post("/v1/devices/invitations", acts.whole(invite)),
         web.get("/v1/devices", show_all),
         web.put("/v1/devices/{device}/name", acts.whole(rename)),

@@ -139,7 +139,9 @@ def _application(services: Services, acts: Acts, streams: Streams) -> web.Applic
             *daemon.routes(services.status, services.log, services.lifecycle, streams),
             *identity.routes(services.identity, acts),
             *device_removal.routes(services.device_removal, acts),
-            *devices.routes(services.devices, services.device_invitations, acts),
+            *devices.routes(
+                services.devices, services.device_invitations, services.duplicates, acts, streams
+            ),
             *settings.routes(services.config, acts),
             *browser.routes(services.browser, acts),
             *items.routes(services.items, acts, streams),

@@ -8,6 +8,7 @@ from contextlib import aclosing
 from aiohttp import web
 
 from pkn_protocol.control.codec import Json, to_json
+from pkn_protocol.control.devices import Duplicates
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import BundleWritten, ExportSummary
 from pkn_protocol.control.feeds import Download, ExportedFeed, RefreshedFeeds
@@ -51,6 +52,7 @@ async def work_events(
     | AsyncGenerator[Progress | RetractSummary, None]
     | AsyncGenerator[Progress | BundleWritten, None]
     | AsyncGenerator[Progress | RefreshedFeeds, None]
+    | AsyncGenerator[Progress | Duplicates, None]
     | AsyncGenerator[Progress | Download, None]
     | AsyncGenerator[Progress | ExportedFeed, None]
     | AsyncGenerator[Progress | ExportSummary, None],

@@ -117,6 +117,8 @@ class Survey:
                 source = source_of(db, file, self._taken)
             if source is None and self.returned is not None:
                 source = self.returned.take(db, file, captured)
+            elif source is not None and self.returned is not None:
+                source = self.returned.caught_up(db, source, file, captured)
             if source is None and self.bookmarks is not None:
                 source = self.bookmarks.take(db, file, captured)
                 if source is not None and source.digest == file.digest and self.returned is not None:

@@ -43,3 +43,26 @@ class InviteDeviceRequest:
     minutes: int | None = None
     addresses: tuple[str, ...] = ()
     words: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class DuplicatesRequest:
+    """Without `retract` nothing is changed."""
+
+    retract: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Duplicate:
+    """A file that is the `item` here, and `twin` on another machine. `kept` says why `item` has to stay."""
+
+    path: str
+    item: str
+    twin: str
+    kept: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Duplicates:
+    duplicates: tuple[Duplicate, ...]
+    retracted: int

@@ -219,6 +219,7 @@ def services(script: Script, home: Home) -> Services:
         devices=every,
         device_removal=every,
         device_invitations=every,
+        duplicates=every,
         invitations=every,
         joins=every,
         peers=every,

@@ -1,0 +1,147 @@
+"""Circles and folders that two machines of one person work on."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.devices import Duplicates, DuplicatesRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.work import ImportRequest
+from tests.e2e.inside import Inside, until
+from tests.e2e.machines import another_machine, befriend, join, meet, until_read, write
+from tests.e2e.test_devices import tags
+from tests.e2e.test_not_for_others import titles
+
+
+def notes(machine: Inside) -> tuple[int, int]:
+    """Count items and versions."""
+    question = "SELECT count(DISTINCT item), count(*) FROM record WHERE kind = 'note'"
+    found: tuple[int, int] = machine.env.store.read_now(lambda db: db.execute(question).fetchone())
+    return found
+
+
+def vaults(folder: Path, **texts: str) -> tuple[Path, Path]:
+    (folder / "here").mkdir()
+    for name, text in texts.items():
+        (folder / "here" / f"{name}.md").write_text(f"# {name}\n\n{text}\n")
+    return folder / "here", Path(shutil.copytree(folder / "here", folder / "there"))
+
+
+async def bring_in(machine: Inside, folder: Path) -> None:
+    async for _ in machine.daemon.work.import_paths(ImportRequest((str(folder),))):
+        pass
+
+
+async def duplicates(machine: Inside, *, retract: bool) -> Duplicates:
+    *_, found = [step async for step in machine.daemon.duplicates.duplicates(DuplicatesRequest(retract))]
+    assert isinstance(found, Duplicates)
+    return found
+
+
+async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_count(tmp_path: Path) -> None:
+    desk, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    laptop = another_machine(desk)
+    async with desk.running() as a:
+        async with bruno.running(), chiara.running():
+            await befriend(desk, bruno)
+            await befriend(desk, chiara)
+            await a.circles.new("garden", CircleRequest(("Bruno",)))
+            await write(desk, "Spring", "garden")
+            await until_read(bruno, "Spring")
+        await join(laptop, desk)
+        async with laptop.running():
+            await until_read(laptop, "Spring")
+        await a.circles.remove("garden", CircleRequest(("Bruno",)))
+        await write(desk, "Summer", "garden")
+    async with laptop.running() as second:
+        await second.circles.add("garden", CircleRequest(("Chiara",), past=True))
+        async with desk.running(), bruno.running(), chiara.running():
+            await meet(desk, laptop)
+
+            def is_merged(machine: Inside) -> bool:
+                return [one.members for one in machine.daemon.people.view.circles.values()] == [
+                    {chiara.env.keys.author}
+                ]
+
+            await until("one list", lambda: is_merged(desk) and is_merged(laptop))
+            for machine, title in ((desk, "Autumn"), (laptop, "Winter")):
+                await meet(bruno, machine)
+                await meet(chiara, machine)
+                await write(machine, title, "garden")
+            for one in (desk, laptop, chiara):
+                await until_read(one, "Spring", "Summer", "Autumn", "Winter")
+            await until("the farewell", lambda: not bruno.daemon.people.view.circles)
+            [circle] = second.people.view.circles.values()
+            assert titles(bruno) == {"Spring"} and len(tags(bruno) & circle.epochs.keys()) == 1
+            assert len(circle.epochs) <= 6
+
+
+async def test_a_folder_imported_on_the_second_machine_continues_the_items(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    here, there = vaults(tmp_path, Oak="Slow.", Ash="Quick.")
+    async with desk.running():
+        await bring_in(desk, here)
+        (here / "Oak.md").write_text("# Oak\n\nVery slow.\n")
+        await bring_in(desk, here)
+        await join(laptop, desk)
+        async with laptop.running():
+            await until("all versions", lambda: notes(laptop) == (2, 3))
+            await until_read(laptop, "Oak", "Ash")
+            await bring_in(laptop, there)
+            shutil.copy(here / "Oak.md", there)
+            await bring_in(laptop, there)
+            assert notes(laptop) == (2, 3)
+            (there / "Ash.md").write_text("# Ash\n\nVery quick.\n")
+            await bring_in(laptop, there)
+            await until("the next version", lambda: notes(desk) == (2, 4))
+
+
+async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    here, there = vaults(
+        tmp_path, Oak="[[Ash]]", Ash="[[Oak]]", Elm="[[Yew]]", Yew="Old.", Fir="Tall.", Box="Low."
+    )
+    (there / "Box.md").write_text("# Box\n\nBig.\n")
+    async with desk.running():
+        await join(laptop, desk)
+        await bring_in(desk, here)
+        versions = notes(desk)[1]
+    async with laptop.running() as second:
+        await bring_in(laptop, there)
+        async with desk.running():
+            await meet(desk, laptop)
+            await until("both imports", lambda: notes(desk) == notes(laptop) == (12, 2 * versions))
+            await until_read(laptop)
+            await until_read(desk)
+            items = {
+                Path(one.path).stem: one.item for one in (await duplicates(laptop, retract=False)).duplicates
+            }
+            await second.remarks.comment(items["Elm"], CommentRequest("Rare now."))
+            await second.items.edit(items["Fir"], EditRequest(text="# Fir\n\nThin.\n"))
+            assert (await duplicates(desk, retract=True)).retracted == 0
+            found = await duplicates(laptop, retract=True)
+            assert {Path(one.path).stem for one in found.duplicates if not one.kept} == {"Oak", "Ash"}
+            await until("the retractions", lambda: notes(desk)[0] == 10)
+            before = notes(laptop)
+            (there / "Oak.md").write_text("# Oak\n\nNew.\n")
+            await bring_in(laptop, there)
+            assert notes(laptop) == (10, before[1] + 1)
+
+
+async def test_own_contents_do_not_count_against_the_room_for_others(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    (tmp_path / "film.bin").write_bytes(bytes(range(256)) * 70_000)
+    async with desk.running() as a:
+        await join(laptop, desk)
+        async with laptop.running():
+            await laptop.config.set("max_disk", "16 MiB")
+            await a.items.publish(
+                PublishRequest(str(tmp_path / "film.bin"), title="Film", audience="private")
+            )
+            await until_read(laptop, "Film")
