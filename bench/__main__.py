@@ -23,6 +23,7 @@ BENCHMARKS = (
     "following",
     "query_process",
     "freshness",
+    "devices",
     "idle",
     "bulk",
     "reach",

@@ -1,0 +1,66 @@
+"""How soon two own machines have each other's changes: from the dial to the last hit and petname."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from pathlib import Path
+from statistics import median
+
+from bench.daemons import ask, import_folder, wait_until_idle
+from bench.report import Figure
+from pkn_cli.client import path_of
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.signing import Ed25519Key
+from tests.e2e.harness import Node, running, wait_for
+
+ROUNDS, HELD, NEW = 7, 1000, 20
+LIMIT_MS = 1000
+
+
+def run() -> list[Figure]:
+    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        folder = Path(temporary)
+        desk, laptop = Node("Anna", folder / "desk"), Node("Anna", folder / "laptop")
+        (folder / "notes").mkdir()
+        for number in range(HELD):
+            (folder / "notes" / f"{number}.md").write_text(f"# Note {number}\n\nAbout thing{number}.\n")
+        with running(desk):
+            import_folder(desk, folder / "notes", "private")
+            invitation = desk.pkn("device", "invite")["invitation"]
+            laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
+            try:
+                complete = "SELECT count(*) FROM payload WHERE complete"
+                wait_for("all contents", lambda: laptop.asked_of_disk(complete) == [(HELD,)], seconds=300)
+            finally:
+                laptop.run("down")
+        samples = [_meeting(desk, laptop, number) * 1000 for number in range(ROUNDS)]
+    return [
+        Figure("two own machines in step after meeting", median(samples), "ms", LIMIT_MS, samples=samples)
+    ]
+
+
+def _meeting(desk: Node, laptop: Node, number: int) -> float:
+    # Both listen on new ports, so they stay apart until one is told where the other is.
+    with running(desk, laptop):
+        word = f"round{number}x"
+        for node in (desk, laptop):
+            person = did_key(AuthorId(Ed25519Key.from_seed(os.urandom(32)).public))
+            node.pkn("trust", person, f"Friend {person[-8:]}", "--yes")
+            for note in range(NEW):
+                body = {"text": f"{word} {person} {note}", "audience": ("private", "trusted")[note % 2]}
+                node.control.ask("POST", path_of("items"), body=body)
+            wait_until_idle(node)
+
+        def has_all(node: Node) -> bool:
+            people = node.asked_of_disk("SELECT count(petname) FROM person") == [(2 * number + 2,)]
+            return people and len(ask(node.control, word, each=True, limit=2 * NEW)["hits"]) == 2 * NEW
+
+        address = desk.address
+        if desk.online():
+            raise RuntimeError("the machines met too early")
+        began = time.perf_counter()
+        laptop.control.ask("POST", path_of("peers", "connect"), body={"address": address})
+        wait_for("the changes", lambda: has_all(desk) and has_all(laptop))
+        return time.perf_counter() - began
