@@ -7,16 +7,22 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.feeds import FeedChoice
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.query import QueryRequest
-from pkn_protocol.control.remarks import ShareRequest
+from pkn_protocol.control.remarks import CommentRequest, ShareRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.threads import unfolded
 from pkn_protocol.records.circles import seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item
 from pknd.daemon import Daemon
 from pknd.errors import DomainError
+from pknd.exporting.feed_writer import FeedWriter
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.machines import befriend
+from tests.e2e.test_circles import comments
 from tests.e2e.test_not_for_others import dial, titles
 from tests.e2e.test_stolen_machine import (
     keys_at,
@@ -105,6 +111,21 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         assert (await c.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
         await until_so("rating and share", lambda: news(b, "garden"), {"Inside", "Outside"})
         assert (await b.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
+        await c.remarks.comment(inside, CommentRequest("Well said."))
+        await until("the comment", lambda: bool(comments(bruno)))
+        assert len(unfolded((await b.items.show(inside, fetch=False, timeout_s=1)).comments)) == 1
+
+        page = await b.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
+        await until_titles({"Inside", "Outside", "Plan"}, chiara)
+        assert (
+            await c.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        ).audience == "garden"
+        await until_titles({"Inside", "Outside", "Our plan"}, anna, bruno, chiara)
+        await note(anna, "For friends")
+        feed = await FeedWriter(anna.env, a.people, a.items, a.queries).choose(
+            FeedChoice(audience="Garden", everybody=True)
+        )
+        assert {one.title for one in feed.items} == {"Inside", "Outside", "Our plan"}
 
 
 async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:

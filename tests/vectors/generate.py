@@ -15,7 +15,13 @@ from typing import Any
 import nacl.bindings
 
 from pkn_protocol.records.cbor import CidLink, Value, encode
-from pkn_protocol.records.circles import EpochKey, grant_bodies, membership_proof, seal_record
+from pkn_protocol.records.circles import (
+    EpochKey,
+    grant_bodies,
+    membership_proof,
+    open_circle_proof,
+    seal_record,
+)
 from pkn_protocol.records.codec import SIGNATURE_DOMAIN, countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, dag_cbor_cid, did_key, raw_cid
 from pkn_protocol.records.model import (
@@ -35,6 +41,7 @@ from pkn_protocol.records.model import (
     Vouch,
 )
 from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree, seal_chunk
+from pkn_protocol.records.rosters import named_circle, seal_roster
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
@@ -322,6 +329,9 @@ def circle_vectors() -> Json:
         nonce=b"nonce of a grant........",
     )
     grant = signed("grant", body)
+    roster = seal_roster(
+        "garden", 1, {AuthorId(MEMBER.public): 0}, owner=grant.author, epoch=epoch, nonce=bytes(24)
+    )
     return {
         "epoch": epoch.secret.hex(),
         "earlier": earlier.secret.hex(),
@@ -330,6 +340,9 @@ def circle_vectors() -> Json:
         "inner": inner.block.hex(),
         "sealed": sealed.block.hex(),
         "grant": grant.block.hex(),
+        "named_grant": signed("grant", body, extra={"roster": roster}).block.hex(),
+        "named_audience": named_circle(grant.author, "garden"),
+        "named_proof": open_circle_proof(epoch, bytes(32), b"client").hex(),
         "member_seed": MEMBER.seed.hex(),
         "payload_key": key.hex(),
         "chunk_0": chunk.hex(),

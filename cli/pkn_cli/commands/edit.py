@@ -60,8 +60,8 @@ def edit(
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
 
-    You can edit your own items, and everybody's public pages. Your version of another person's page is shown
-    to people who have you within their horizon of trust.
+    You can edit your own items, everybody's public pages, and the pages of your circles. Your version of
+    another person's public page is shown to people who have you within their horizon of trust.
 
     The title stays, unless you give --title or the new text states another one. The file name and the readers
     always stay. The source file of an imported item does not change: importing it after a change replaces

@@ -10,7 +10,7 @@ import click
 from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of
-from pkn_cli.output.references import author_name, distance_name
+from pkn_cli.output.references import author_name, chosen_readers, distance_name
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.kinds import Trust
@@ -57,6 +57,8 @@ def _about(hit: Hit) -> list[str]:
     parts = [author_of(hit)]
     if hit.trust is not Trust.SELF:
         parts.append(distance_name(hit.distance, blocked=hit.trust is Trust.BLOCKED))
+    if readers := chosen_readers(hit.audience):
+        parts.append(readers)
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age(hit.time))

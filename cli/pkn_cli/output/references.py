@@ -101,3 +101,8 @@ def distance_name(distance: int | None, *, blocked: bool = False) -> str:
     if distance is None:
         return "stranger"
     return "you" if distance == 0 else f"distance {distance}"
+
+
+def chosen_readers(audience: str) -> str | None:
+    """Write `to garden` for an item of a circle or for one person; None for other items."""
+    return None if audience in ("public", "trusted", "private") else f"to {harmless(audience)}"

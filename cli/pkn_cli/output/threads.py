@@ -37,7 +37,7 @@ def thread_lines(comments: Sequence[Comment], one: str, *, every: bool) -> Itera
 
 def _comment_lines(comment: Comment, indent: int) -> Iterator[str]:
     name = name_of(comment, own=comment.own)
-    near = comment.own or comment.distance == 1
+    near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
         "",
         *([] if near else [distance_name(comment.distance)]),

@@ -12,6 +12,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.authoring.references import find_item
 from pknd.capture.captured import ItemKind
@@ -65,7 +66,7 @@ def _says_the_same(found: Sequence[Held], item: Item) -> bool:
 
 
 def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item:
-    """Return the item of a version that the user may continue: an own item, or a public page.
+    """Return the item of a version that the user may continue: an own item, a public page or a circle's.
 
     Raises:
         DomainError: the user may not, or it is no item.
@@ -73,7 +74,8 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
     record = held.record
     if not isinstance(record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {record.kind} cannot be edited", "name an item")
-    if _is_own(db, held, me) or (record.kind == ItemKind.PAGE and record.audience is None):
+    is_open = record.audience is None or name_in(record.audience) is not None
+    if _is_own(db, held, me) or (record.kind == ItemKind.PAGE and is_open):
         return record.body
     reason = (
         "this page is not yours, and it is sealed: you cannot know who else reads it"

@@ -70,6 +70,7 @@ def comments_of(
             distance=view.distances.get(author),
             voucher=None if voucher in (None, author) else did_key(voucher),
             edited=None if record.id == name else record.time,
+            in_circle=record.audience in view.circles,
         )
         shown.append(comment)
     return tuple(sorted(shown, key=lambda one: (one.time, one.id)))

@@ -7,7 +7,7 @@ Both are functions of the records held and of the authors near the reader, whate
 - A shown version is a head unless another shown version replaces it that is by the same author or, on a
   page, by somebody near.
 
-Only heads are documents of the search index.
+Within a named circle all writers count as near. Only heads are documents of the search index.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.sketch import Sketch
 from pknd.store.index.index import add_document, remove_document
 from pknd.store.records import ITEM_KIND_LIST, get_row
@@ -37,6 +38,7 @@ class _Version:
     head: bool
     shown: bool
     scope: bytes
+    audience: str | None
 
 
 def refresh_item(
@@ -53,7 +55,7 @@ def refresh_item(
     versions = [
         _Version(*row)
         for row in db.execute(
-            "SELECT rowid, id, author, kind, understood, head, shown, scope FROM record"  # noqa: S608
+            "SELECT rowid, id, author, kind, understood, head, shown, scope, audience FROM record"  # noqa: S608
             f" WHERE item = ? AND kind IN ({ITEM_KIND_LIST})",
             (item,),
         )
@@ -127,7 +129,8 @@ def _may_follow(earlier: _Version, later: _Version, near: frozenset[bytes]) -> b
     """Whether a version counts as a later one: by the same author, or on a page by somebody near."""
     if later.author == earlier.author:
         return True
-    return later.kind == earlier.kind == _PAGE and later.author in near
+    in_circle = later.audience == earlier.audience and name_in(later.audience or "") is not None
+    return later.kind == earlier.kind == _PAGE and (later.author in near or in_circle)
 
 
 def _index(db: sqlite3.Connection, version: _Version, is_head: bool, text: Sketch | None) -> None:

@@ -27,3 +27,4 @@ class Comment:
     distance: int | None = None
     voucher: str | None = None
     edited: int | None = None
+    in_circle: bool = False

@@ -63,7 +63,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
 
 
 def is_by_stranger(comment: Comment) -> bool:
-    return comment.distance is None and not comment.own
+    return comment.distance is None and not comment.own and not comment.in_circle
 
 
 def _distance(comment: Comment) -> int:
