@@ -75,11 +75,16 @@ def _followed(anna: Node, bruno: Node, notes: Path) -> tuple[float, list[float]]
         idle = (cpu_seconds(anna) - before) / IDLE_SECONDS * 100
         trust_each_other(anna, bruno)
         bruno.connect(anna)
-        wait_for("the friend to have all", lambda: bruno.pkn("status")["items"] >= _FILES, seconds=600)
+        wait_for("the friend to have all texts", lambda: _has_all(bruno), seconds=900)
         wait_until_idle(bruno)
         return idle, [
             _delay(notes / "0" / f"{number}.md", f"zebra{number}", bruno) for number in range(CHANGES)
         ]
+
+
+def _has_all(node: Node) -> bool:
+    time.sleep(1)
+    return node.asked_of_disk("SELECT count(*) FROM whole_document") == [(_FILES,)]
 
 
 def _delay(path: Path, word: str, friend: Node) -> float:

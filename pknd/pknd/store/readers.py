@@ -74,7 +74,8 @@ class ReaderPool:
             connection = open_reader(self._path)
             self._local.connection = connection
             self._connections.append(connection)
-        if connection.in_transaction:
+        is_nested = connection.in_transaction
+        if is_nested:
             # A read within a read has the same snapshot.
             return work(connection)
         connection.execute("BEGIN")

@@ -23,6 +23,7 @@ from pknd.web import (
     people,
     reading,
     searching,
+    sources,
     versions,
     writing,
 )
@@ -79,6 +80,7 @@ def application(face: Face, acts: Acts) -> web.Application:
         machine,
         devices,
         feeds,
+        sources,
     )
     routes = [route for part in faces for route in part.routes()]
     made.add_routes([web.get("/enter/{token}", _enter), web.static("/static", _STATIC)])

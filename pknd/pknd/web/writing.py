@@ -39,7 +39,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/comments", _about(_comment)),
         web.post("/items/{item}/rating", _about(_rate)),
         web.post("/items/{item}/tags", _about(_tag)),
-        web.post("/items/{item}/share", _about(_share)),
+        web.post("/items/{item}/share", _share),
         web.post("/items/{item}/retract", _retract),
         web.post("/preview", _preview),
     ]
@@ -74,7 +74,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         wanted = PublishRequest(
             text=text if text.strip() else title,
             title=title or None,
-            tags=_tags(field(fields, "tags")),
+            tags=typed_tags(field(fields, "tags")),
             kind=_KINDS.get(field(fields, "kind")),
             audience=audience,
             secret=field(fields, "secret") == "yes",
@@ -197,7 +197,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
         change = EditRequest(
             text=_with_pictures(field(fields, "text"), files),
             title=" ".join(field(fields, "title").split()) or None,
-            tags=_tags(field(fields, "tags")),
+            tags=typed_tags(field(fields, "tags")),
             base=field(fields, "base") or None,
         )
         published = await face.services.items.edit(ref, change)
@@ -266,15 +266,18 @@ async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
 
 async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     remove = field(fields, "remove")
-    request = TagRequest(add=_tags(field(fields, "tag")), remove=(remove,) if remove else ())
+    request = TagRequest(add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else ())
     await face.services.remarks.tag(ref, request)
     return "tags"
 
 
-async def _share(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+async def _share(sent: web.Request) -> web.StreamResponse:
+    face, ref = sent.app[FACE], sent.match_info["item"]
+    fields = await face.form(sent)
     request = ShareRequest(audience=field(fields, "to") or "trusted", note=field(fields, "note").strip())
-    await face.services.remarks.share(ref, request)
-    return "shared"
+    shared = await face.services.remarks.share(ref, request)
+    # An entry of a feed has become an item of its own.
+    return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
 
 
 async def _retract(request: web.Request) -> web.StreamResponse:
@@ -287,7 +290,7 @@ async def _retract(request: web.Request) -> web.StreamResponse:
     return go_to(f"/items/{back}#comments" if back else "/")
 
 
-def _tags(typed: str) -> tuple[str, ...]:
+def typed_tags(typed: str) -> tuple[str, ...]:
     return tuple(tag for part in typed.split(",") if (tag := part.strip().lstrip("#")))
 
 
