@@ -20,6 +20,7 @@ from pkn_protocol.reconciliation.sums import (
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device, Record, Retraction, Vouch
+from pkn_protocol.sync.wants import BELOW_FLOOR
 from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
 from tests.sim.held import Floor, Held
 
@@ -91,7 +92,7 @@ class Store:
             return Outcome(Status.REFUSED, "expired")
         floor = self.floors.get(record.author)
         if floor is not None and not record.is_standing and (record.time, record.id) < floor:
-            return Outcome(Status.REFUSED, "older than what is kept of its author")
+            return Outcome(Status.REFUSED, BELOW_FLOOR)
         device = record.body.device if isinstance(record.body, Device) else record.by
         joined = self.devices.get(device)
         if joined is not None and joined != record.author:

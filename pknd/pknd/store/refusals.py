@@ -10,6 +10,7 @@ from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
 from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.sync.wants import BELOW_FLOOR
 from pknd.store.floors import Floor, floor_of
 from pknd.store.removed_devices import is_complete, is_listed, removed_at
 from pknd.store.retract import owner_has_come, remark_retraction, retraction_against
@@ -83,7 +84,7 @@ def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> 
     if not (record.is_standing or record.kind == "grant"):
         floor = facts.floor_of(record.author)
         if floor is not None and (record.time, record.id) < (floor.time, floor.id):
-            return Outcome(Status.REFUSED, reason="older than what is kept of its author")
+            return Outcome(Status.REFUSED, reason=BELOW_FLOOR)
     refusal = _device_refusal(record, facts)
     if refusal is None and inner is not None:
         if inner.audience is None:

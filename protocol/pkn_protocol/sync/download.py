@@ -17,6 +17,7 @@ from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.spreading import How
 from pkn_protocol.sync.upload import in_parts
+from pkn_protocol.sync.wants import BELOW_FLOOR
 
 MOST_UNSTORED = 2048
 """Records of one peer that were asked for or have come, and are not on disk: two batches."""
@@ -101,7 +102,9 @@ class Download:
         self._store_again = NOT_STORED_MS
         is_first, self._device_is_stored = not self._device_is_stored, True
         for reason, ids in outcome.refused.items():
-            self._refuse(ids, reason)
+            # The next want tells the floor. Refusals would outlast it, and thousands end the connection.
+            if reason != BELOW_FLOOR:
+                self._refuse(ids, reason)
         own = self._meeting.pair.hash(self._meeting.author)
         for part in in_parts(outcome.retractions):
             self._out.send(m.Push(own, part))

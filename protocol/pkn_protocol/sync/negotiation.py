@@ -77,9 +77,12 @@ class Negotiation:
         return self._verify()
 
     def horizon_changed(self) -> None:
-        before = self._agreement.wanted.keys()
+        before = self._agreement.wanted
         self._tell_wants()
-        if self._agreement.wanted.keys() - before:
+        wanted = self._agreement.wanted
+        if wanted.keys() - before or any(
+            wanted.get(one, floor) is None for one, floor in before.items() if floor
+        ):
             self._comparisons.set_due()
 
     def circles_changed(self, now: int) -> None:

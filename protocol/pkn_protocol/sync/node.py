@@ -108,6 +108,8 @@ class SyncNode:
     def horizon_changed(self, horizon: Horizon, now: int) -> list[Effect]:
         """Take new trust, vouches, blocks or floors."""
         self._shared.claims.forget(horizon.less_kept_than(self._shared.horizon))
+        # Records below a floor that is gone were fetched in vain.
+        self._shared.claims.forget(self._shared.horizon.floors.keys() - horizon.floors.keys())
         self._shared.horizon = horizon
         return self._with_all(now, lambda session: session.horizon_changed(now))
 

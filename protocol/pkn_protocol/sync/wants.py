@@ -16,6 +16,9 @@ from pkn_protocol.channel.messages import Want, WantEntry
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 
+BELOW_FLOOR = "older than what is kept of its author"
+"""Reason for not storing a record."""
+
 Floor: TypeAlias = tuple[int, Cid]
 """The lowest (time, id) that is wanted of an author."""
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
