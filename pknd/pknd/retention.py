@@ -26,6 +26,7 @@ from pknd.store.retention import (
     give_pages_back,
     halve_records,
     strangers,
+    total_bytes,
     usage,
 )
 from pknd.trust.view import CurrentView
@@ -79,8 +80,9 @@ class Retention:
 
     async def has_room(self) -> bool:
         """Tell whether there is room to fetch contents that the user has not asked for."""
-        held = (await self._usage()).others
-        return held < self._max_disk() * _FULL_SHARE and await self._free() > SPARE_BYTES
+        full = self._max_disk() * _FULL_SHARE
+        fits = await self._env.store.read(total_bytes) < full or (await self._usage()).others < full
+        return fits and await self._free() > SPARE_BYTES
 
     async def make_room(self, size: int) -> None:
         """Make room for so many bytes that the user wants.
@@ -136,6 +138,8 @@ class Retention:
 
     async def _make_room(self, size: int) -> int:
         """Delete until `size` bytes more would fit; how many bytes went."""
+        if await self._env.store.read(total_bytes) + size <= self._max_disk():
+            return 0
         before = (await self._usage()).others
         surplus = before + size - self._max_disk()
         if surplus <= 0:

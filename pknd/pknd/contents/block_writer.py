@@ -109,14 +109,16 @@ class BlockWriter:
                 if not self._adopting.cancelled():
                     self._adopting.exception()  # told to `run`, if that was not cancelled
         finally:
-            await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
+            if self._syncing:
+                await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
             for received in (*self._waiting, *self._group):
                 if isinstance(received.block, PartialFile):
                     received.block.close(keep=not self.is_gone)
 
     async def _keep(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
-        self._adopting = asyncio.ensure_future(asyncio.to_thread(self._adopt, group))
-        await asyncio.shield(self._adopting)
+        if any(isinstance(received.block, PartialFile) for received in group):
+            self._adopting = asyncio.ensure_future(asyncio.to_thread(self._adopt, group))
+            await asyncio.shield(self._adopting)
         store, record = self._env.store, self._record
 
         def work(db: sqlite3.Connection) -> set[Cid]:

@@ -121,7 +121,8 @@ class ContentDownload:
             raise _first(group) from None
         finally:
             await self._writer.close()
-            await asyncio.to_thread(self._env.store.files.partials.trim)
+            if self.total > IN_ROW_BYTES:
+                await asyncio.to_thread(self._env.store.files.partials.trim)
             self.changes.tell()
         return complete
 

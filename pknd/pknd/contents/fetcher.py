@@ -26,6 +26,7 @@ from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.store.blocks import bytes_used, is_complete, missing_payloads
 from pknd.store.records import Held, get_row
+from pknd.store.rows import parts
 from pknd.store.spoiled_blocks import let_go_of_spoiled
 from pknd.trust.view import CurrentView
 
@@ -41,7 +42,8 @@ because a peer could announce more records for ever."""
 _BACKGROUND_PATIENCE_S = 30.0
 _SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
-_LOOKS, _BATCH = 1000, 32
+_LOOKS, _BATCH = 512, 32
+"""Texts that are listed at once, which reads all missing ones; and fetched between two checks of the room."""
 _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
@@ -111,6 +113,8 @@ class Fetcher:
         """Own items whose content these devices do not have."""
         self._tasks: set[asyncio.Task[bool]] = set()
         self._wake = asyncio.Event()
+        self._news = 0
+        """Calls of `look_for_work`."""
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
 
     def _links(self) -> Sequence[PeerLink]:
@@ -118,6 +122,7 @@ class Fetcher:
 
     def look_for_work(self) -> None:
         """Look for missing texts again: new summaries are here, or a new peer is connected."""
+        self._news += 1
         self._wake.set()
         for fetching in self._running.values():
             fetching.download.look_again()
@@ -254,6 +259,7 @@ class Fetcher:
         while True:
             if not await self._room.has_room():
                 near = set()
+            news = self._news
             without = frozenset(tried | self._passed | self._not_had[1])
             looked = await self._env.store.read(
                 partial(_wanted_unasked, me=view.me, near=near, without=without)
@@ -261,10 +267,14 @@ class Fetcher:
             self._passed |= looked.others
             if not looked.texts and not looked.others:
                 return
-            tried |= {held.record.id for held in looked.texts}
-            self._not_had[1].update(held.record.id for held in looked.texts if held.record.author == view.me)
-            await self._fetch_short_texts(looked.texts)
-            await self._records_come_first()
+            for batch in parts(looked.texts, _BATCH):
+                tried |= {held.record.id for held in batch}
+                self._not_had[1].update(held.record.id for held in batch if held.record.author == view.me)
+                await self._fetch_short_texts(await self._env.store.read(partial(_still_held, listed=batch)))
+                await self._records_come_first()
+                # Newer texts come first.
+                if self._news != news or (near and not await self._room.has_room()):
+                    break
 
     async def _fits(self, held: Held) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""
@@ -302,10 +312,15 @@ class _Looked(NamedTuple):
     others: set[Cid]
 
 
+def _still_held(db: sqlite3.Connection, listed: Sequence[Held]) -> list[Held]:
+    """Leave out records that were retracted or replaced since they were listed."""
+    return [held for held in listed if get_row(db, held.rowid) == held]
+
+
 def _wanted_unasked(
     db: sqlite3.Connection, me: AuthorId, near: set[bytes], without: frozenset[Cid]
 ) -> _Looked:
-    own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_BATCH, without=without)
+    own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_LOOKS, without=without)
     if own:
         return _Looked([held for row, _ in own if (held := get_row(db, row)) is not None], set())
     looked = _Looked([], set())
@@ -316,6 +331,4 @@ def _wanted_unasked(
             looked.others.add(cid)
         else:
             looked.texts.append(held)
-        if len(looked.texts) >= _BATCH:
-            break
     return looked

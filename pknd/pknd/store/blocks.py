@@ -298,7 +298,8 @@ def missing_payloads(
     not here, newest first; those of `without` do not count."""
     found = db.execute(
         "SELECT record.rowid, record.author, record.id"  # noqa: S608
-        " FROM payload JOIN record ON record.rowid = payload.record"
+        # CROSS sets the order: mostly few contents are missing, of many records.
+        " FROM payload CROSS JOIN record ON record.rowid = payload.record"
         f" WHERE NOT payload.complete AND payload.size <= ? AND {VISIBLE} ORDER BY record.time DESC",
         (most_bytes,),
     )

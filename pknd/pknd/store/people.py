@@ -99,8 +99,8 @@ def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
     return {
         AuthorId(author)
         for (author,) in db.execute(
-            "SELECT author FROM record UNION SELECT author FROM peer WHERE author IS NOT NULL"
-            " UNION SELECT author FROM person"
+            "SELECT * FROM (SELECT DISTINCT author FROM record)"
+            " UNION SELECT author FROM peer WHERE author IS NOT NULL UNION SELECT author FROM person"
         )
     }
 

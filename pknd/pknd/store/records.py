@@ -28,6 +28,8 @@ VISIBLE = (
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
 """SQL for what the reader may be shown, but for time: see `filter_clauses`."""
+_VISIBLE_ITEM = f"record.kind IN ({ITEM_KIND_LIST}) AND {VISIBLE}"
+"""The same, since only items are heads. With the kinds SQLite can count in an index."""
 BY_NEAR = (
     "(record.author IN (SELECT author FROM near)"  # noqa: S608
     f" OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
@@ -308,7 +310,7 @@ class StoreCounts:
 
 def counts(db: sqlite3.Connection) -> StoreCounts:
     records = db.execute("SELECT count(*) FROM record").fetchone()[0]
-    items = db.execute(f"SELECT count(*) FROM record WHERE {VISIBLE}").fetchone()[0]  # noqa: S608
+    items = db.execute(f"SELECT count(*) FROM record WHERE {_VISIBLE_ITEM}").fetchone()[0]  # noqa: S608
     authors = db.execute("SELECT count(DISTINCT author) FROM record").fetchone()[0]
     return StoreCounts(records, items, authors)
 
@@ -318,7 +320,7 @@ def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     return {
         AuthorId(author): count
         for author, count in db.execute(
-            f"SELECT author, count(*) FROM record WHERE {VISIBLE} GROUP BY author"  # noqa: S608
+            f"SELECT author, count(*) FROM record WHERE {_VISIBLE_ITEM} GROUP BY author"  # noqa: S608
         )
     }
 

@@ -36,18 +36,24 @@ class Stranger:
 def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
     """What is used now; own files that are referenced in place do not count."""
     own = bytes_of(db, me)
+    return Usage(own, max(0, total_bytes(db) - own))
+
+
+def total_bytes(db: sqlite3.Connection) -> int:
+    """Count both parts of `usage` together. Unlike them, this reads no record."""
     pages, free, size = (
         db.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
     )
     files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
-    return Usage(own, max(0, (pages - free) * size + files - own))
+    return int((pages - free) * size + files)
 
 
 def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
     """The bytes of an author's records and of the blocks held for them."""
     records = db.execute("SELECT coalesce(sum(length(block)), 0) FROM record WHERE author = ?", (author,))
     blocks = db.execute(
-        "SELECT coalesce(sum(size), 0) FROM block WHERE place <> 2 AND cid IN (SELECT block_use.cid FROM"
+        # The plus makes SQLite read the blocks in their order on the disk.
+        "SELECT coalesce(sum(size), 0) FROM block WHERE place <> 2 AND +cid IN (SELECT block_use.cid FROM"
         " block_use JOIN record ON record.rowid = block_use.record WHERE record.author = ?)",
         (author,),
     )
