@@ -55,6 +55,14 @@ def from_any_thread(listener: Callable[[], None]) -> Callable[[], None]:
     return tell
 
 
+def release_free_memory() -> None:
+    """Give the heap's free pages back to the system. Without glibc this does nothing."""
+    if sys.platform == "linux":
+        malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
+        if malloc_trim is not None:
+            malloc_trim(0)
+
+
 def share_one_heap() -> None:
     """Make all threads allocate from one heap.
 

@@ -46,7 +46,7 @@ from pknd.trust.audiences import audience_label, find_audience, width
 from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.trust.view import PeopleView
 
-BATCH = 100
+BATCH = 256
 """Files captured, signed and stored together: one transaction and one fsync.
 
 While one is written the next is made. That is a gain because writing takes few statements: were there one a

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from typing import TypeVar
 
 T = TypeVar("T")
 MOST_VARIABLES = 8_000
 """In one statement; SQLite itself allows 32,766, and compiles a statement of these in a millisecond."""
+_ROWS_A_STATEMENT = (256, 32, 4, 1)
+"""Each number of rows is another statement, which is compiled and then cached with its last values."""
 
 
 def insert_rows(
@@ -24,8 +27,8 @@ def insert_rows(
     them.
     """
     one = f"({','.join('?' * width)})"
-    for part in parts(rows, MOST_VARIABLES // width):
-        values = [value for row in part for value in row]
+    for part in _in_few_sizes(rows):
+        values = list(chain.from_iterable(part))
         db.execute(f"{into} VALUES {','.join([one] * len(part))} {then}", values)
 
 
@@ -35,8 +38,8 @@ def insert_found(db: sqlite3.Connection, into: str, select: str, rows: Sequence[
         return
     width = len(rows[0])
     one = f"({','.join('?' * width)})"
-    for part in parts(rows, MOST_VARIABLES // width):
-        values = [value for row in part for value in row]
+    for part in _in_few_sizes(rows):
+        values = list(chain.from_iterable(part))
         db.execute(f"WITH found AS (VALUES {','.join([one] * len(part))}) {into} {select}", values)
 
 
@@ -46,6 +49,14 @@ def select_in(
     """The rows of a statement that ends in `IN`, for all values."""
     for part in parts(values, MOST_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(part))})", part)
+
+
+def _in_few_sizes(rows: Sequence[T]) -> Iterator[Sequence[T]]:
+    start = 0
+    for size in _ROWS_A_STATEMENT:
+        while start + size <= len(rows):
+            yield rows[start : start + size]
+            start += size
 
 
 def parts(values: Sequence[T], size: int) -> Iterator[Sequence[T]]:

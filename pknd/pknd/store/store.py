@@ -31,6 +31,7 @@ from pknd.store.row_feed import RowFeed
 from pknd.store.soundness import Soundness
 from pknd.store.unread_feed import UnreadFeed
 from pknd.store.writer import GroupWriter
+from pknd.threads import release_free_memory
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
@@ -42,6 +43,8 @@ AT_ONCE_BYTES = 64 * 1024 * 1024
 """A command that retracts waits until the traces are gone from a database of up to this size."""
 ERASE_SECONDS = 20.0
 """And no longer than this."""
+_MANY_CHANGES = 2000
+"""Changed rows, of some 200 items."""
 
 
 class Store:
@@ -73,6 +76,7 @@ class Store:
         self._checked_bytes = checked_bytes
         self._looked: Future[None] | None = None
         self._closed = False
+        self._release_at = _MANY_CHANGES
         self._writer = GroupWriter(
             connection,
             self._soundness,
@@ -223,11 +227,19 @@ class Store:
                     index.tidy_some(self._connection)
                 return TIDY_SECONDS
             self._back_up_growth()
+            self._release_memory()
         except (sqlite3.Error, OSError) as error:
             # Nothing was lost: the postings are found where they are, and the next write calls again.
             told = self._soundness.translated(error)
             log.event("store.tidying_failed", LogLevel.WARNING, error=str(told))
         return None
+
+    def _release_memory(self) -> None:
+        """Give back the memory that an import or a long sync has taken."""
+        if self._connection.total_changes >= self._release_at:
+            self._release_at = self._connection.total_changes + _MANY_CHANGES
+            self._connection.execute("PRAGMA shrink_memory")
+            release_free_memory()
 
     def _back_up_growth(self) -> None:
         """A backup when the first items are in, and after an import: not only the next day."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.cbor import BadEncoding
-from pkn_protocol.records.circles import CannotOpen, EpochKey, open_sealed
+from pkn_protocol.records.circles import CannotOpen, EpochKey, open_unverified
 from pkn_protocol.records.codec import (
     InvalidKey,
     RecordError,
@@ -105,25 +105,34 @@ class Intake:
     ) -> list[Arrival]:
         epochs = self._epochs()
         checked: list[Arrival] = []
+        unverified: list[Arrival] = []
         for record, valid in self._verified(self._decoded(blocks, wanted, taken)):
             try:
                 check_signatures(record, valid)
-                inner = None
-                if isinstance(record.body, Sealed):
-                    epoch = epochs.get(record.body.tag)
-                    if epoch is None:
-                        taken.refused.setdefault("sealed for others", []).append(record.id)
-                        continue
-                    inner = open_sealed(record, epoch)
-                    if inner.kind == RELAYED:
-                        opened(inner.block)
-                checked.append(Arrival(record, inner))
+                if not isinstance(record.body, Sealed):
+                    checked.append(Arrival(record))
+                elif (epoch := epochs.get(record.body.tag)) is not None:
+                    unverified.append(Arrival(record, open_unverified(record, epoch)))
+                else:
+                    taken.refused.setdefault("sealed for others", []).append(record.id)
             except InvalidKey:
                 taken.refused.setdefault("about an invalid key", []).append(record.id)
             except (RecordError, BadEncoding, CannotOpen) as error:
                 taken.fault = _fault(error)
+        checked += self._valid_inside(unverified, taken)
         checked.sort(key=lambda one: _turn(one.record))
         return checked
+
+    def _valid_inside(self, sealed: Sequence[Arrival], taken: Taken) -> Iterator[Arrival]:
+        for arrival, (inner, valid) in zip(sealed, self._verified(one.cited for one in sealed), strict=True):
+            try:
+                check_signatures(inner, valid)
+            except RecordError as error:
+                taken.fault = _fault(error)
+                continue
+            if inner.kind == RELAYED:
+                opened(inner.block)
+            yield arrival
 
     def _decoded(
         self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken

@@ -109,6 +109,16 @@ def open_sealed(outer: Record, epoch: EpochKey) -> Record:
     Raises:
         CannotOpen: another key, or what is inside is not a valid record of that author for this audience.
     """
+    inner = open_unverified(outer, epoch)
+    try:
+        verify_record(inner)
+    except RecordError as error:
+        raise CannotOpen(f"what is sealed is no valid record: {error}") from error
+    return inner
+
+
+def open_unverified(outer: Record, epoch: EpochKey) -> Record:
+    """As `open_sealed`, for a caller that verifies the signatures of many inner records together."""
     body = outer.body
     if not isinstance(body, Sealed) or not compare_digest(body.tag, epoch.tag):
         raise CannotOpen("not sealed under this epoch")
@@ -120,7 +130,6 @@ def open_sealed(outer: Record, epoch: EpochKey) -> Record:
             body.box, _associated(outer.author, outer.time, body.tag), body.nonce, record_key
         )
         inner = decode_record(bytes(block))
-        verify_record(inner)
     except (nacl.exceptions.CryptoError, RecordError, BadEncoding, ValueError) as error:
         raise CannotOpen(f"what is sealed is no valid record: {error}") from error
     if (inner.author, inner.time, inner.expires) != (outer.author, outer.time, outer.expires):

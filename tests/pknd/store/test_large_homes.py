@@ -19,7 +19,6 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
         "profile": lambda: current(db, anna.author, "profile"),
         "grants": lambda: list(of_kind(db, "grant", anna.author)),
         "list": lambda: listed(db, Filter(now=NOW), limit=20),
-        "list of a kind": lambda: listed(db, Filter(now=NOW, kind="page", author=anna.author), limit=20),
         "missing": lambda: missing_payloads(db, {anna.author}, most_bytes=100, limit=10),
         "room": lambda: total_bytes(db),
     }

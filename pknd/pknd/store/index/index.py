@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -77,7 +77,12 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
         for one in documents
         if one.text is None and one.record.author not in doubted and not has_page(one.record)
     ]
-    sketched, decoded = _sketched(undecoded)
+    names = {
+        one.rowid: names_of(one.record.body)
+        for one in undecoded
+        if isinstance(one.record.body, Item) and not one.plain
+    }
+    sketched, decoded = _sketched(undecoded, names)
     by_sketch = {one.doc: one for one in sketched if one is not None}
     heads: list[_Head] = []
     others: list[IndexedTerms] = []
@@ -87,8 +92,8 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
         found = by_sketch.get(one.rowid)
         if found is not None:
             heads.append((one.rowid, found.length, one.public, lang))
-            if isinstance(item, Item) and not one.plain:
-                others.append(IndexedTerms(one.rowid, {}, found.length, one.public, names_of(item)))
+            if not one.plain:
+                others.append(IndexedTerms(one.rowid, {}, found.length, one.public, names[one.rowid]))
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
         terms = (
@@ -103,7 +108,9 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     )
 
 
-def _sketched(documents: Sequence[NewDocument]) -> tuple[list[Sketched | None], Entries]:
+def _sketched(
+    documents: Sequence[NewDocument], names: Mapping[int, Collection[int]]
+) -> tuple[list[Sketched | None], Entries]:
     """Those documents that are found by their sketch; None: its bytes are none, or hold no stem."""
     held = [
         (one, one.record.body, sketch)
@@ -117,7 +124,7 @@ def _sketched(documents: Sequence[NewDocument]) -> tuple[list[Sketched | None], 
             found.append(None)
         else:
             tags = tag_stems(item)
-            extra = tags if one.plain else list(names_of(item))
+            extra = tags if one.plain else list(names[one.rowid])
             found.append(Sketched(one.rowid, length_of(length, tags), one.public, extra))
     return found, decoded.entries
 

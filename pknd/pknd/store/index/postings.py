@@ -131,24 +131,22 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
         ValueError: a document beyond what an entry can name.
     """
     stems: list[int] = []
-    entries: list[int] = []
+    kinds: list[int] = []
+    # Of each document the text, then the names.
+    lows: list[int] = []
     sizes: list[int] = []
-    codes: list[int] = []
     for one in documents:
         low = _low(one.doc, public=one.public)
         stems += one.classes
-        entries += [low | kind for kind in one.classes.values()]
+        kinds += one.classes.values()
         stems += map(name_of, one.names)
-        entries += [_NAMED | low | kind for kind in one.names.values()]
-        sizes.append(len(one.classes) + len(one.names))
-        codes.append(length_code(one.length))
-    return ordered(
-        Postings(
-            np.array(stems, np.uint32),
-            np.array(entries, np.uint32),
-            np.repeat(np.array(codes, np.uint8), np.array(sizes, np.intp)),
-        )
-    )
+        kinds += one.names.values()
+        lows += low, _NAMED | low
+        sizes += len(one.classes), len(one.names)
+    counts = np.array(sizes, np.intp)
+    entries = np.array(lows, np.uint32).repeat(counts) | np.frombuffer(bytes(kinds), np.uint8)
+    codes = np.array([length_code(one.length) for one in documents], np.uint8).repeat(2).repeat(counts)
+    return ordered(Postings(np.array(stems, np.uint32), entries, codes))
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
