@@ -38,7 +38,8 @@ async def filled(home: Path, person: Person) -> None:
 
 def overwrite_middle(path: Path) -> None:
     with path.open("r+b") as file:
-        file.seek(path.stat().st_size // PAGE // 2 * PAGE)
+        # Among the notes, behind the pages of the schema.
+        file.seek(path.stat().st_size // PAGE * 3 // 4 * PAGE)
         file.write(os.urandom(8 * PAGE))
 
 
