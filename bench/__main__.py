@@ -35,6 +35,7 @@ BENCHMARKS = (
     "catching_up",
     "index",
     "holding",
+    "growth",
     "reconciliation",
     "simulation",
     "retraction",

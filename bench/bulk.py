@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import median
 
-from bench.daemons import ask, client_of
+from bench.daemons import ask, client_of, cpu_seconds
 from bench.machine import busy_seconds
 from bench.report import Figure
 from pkn_cli.client import ControlClient
@@ -26,9 +26,9 @@ from tests.e2e.harness import Node, running, trust_each_other, wait_for
 
 MIB = 1024 * 1024
 FILE_BYTES = 1024 * MIB
-ROUNDS = 3
+ROUNDS = 5
 LATENCIES = 40
-RATIO, GROWTH_MIB, SLOWER = 0.5, 64.0, 2.0
+RATIO, SEALED_RATIO, GROWTH_MIB, SLOWER = 0.6, 0.5, 64.0, 2.0
 _PIECE = 4 * MIB
 _WAIT_SECONDS = 600.0
 
@@ -81,17 +81,17 @@ def _one_holder(anna: Node, bruno: Node, file: LargeFile, audience: str) -> list
         baselines.append(streamed[-1][0])
         item = _published(anna, bruno, file, audience)
         before = [_memory(node) for node in (anna, bruno)]
-        spent = sum(_processor_seconds(node) for node in (anna, bruno))
+        spent = sum(cpu_seconds(node) for node in (anna, bruno))
         others = Others(anna, bruno)
         rates.append(FILE_BYTES / _fetch(bruno, item))
         beside.append(others.busy())
-        processors.append(sum(_processor_seconds(node) for node in (anna, bruno)) - spent)
+        processors.append(sum(cpu_seconds(node) for node in (anna, bruno)) - spent)
         after = [_memory(node, "VmHWM") for node in (anna, bruno)]
         growth_there.append((after[0] - before[0]) / MIB)
         growth_here.append((after[1] - before[1]) / MIB)
         ratios.append(rates[-1] / baselines[-1])
-        disk.append(_disk(bruno.home.parent))
         if number == 0:
+            disk.append(_disk(bruno.home.parent))
             read.append(FILE_BYTES / _get(bruno, item))
     case = "1 GiB" if audience == "public" else "1 GiB, sealed"
     details = {
@@ -103,7 +103,7 @@ def _one_holder(anna: Node, bruno: Node, file: LargeFile, audience: str) -> list
         "processors_busy_with_others": beside,
         "processors_busy_with_others_beside_aiohttp": beside_streamed,
     }
-    limit = RATIO if audience == "public" else None
+    limit = RATIO if audience == "public" else SEALED_RATIO
     return [
         Figure(f"{case}: rate", median(ratios), "of aiohttp's", limit, True, ratios, details),
         Figure(f"{case}: rate", median(rates) / 1e6, "MB/s"),
@@ -225,14 +225,6 @@ def _memory(node: Node, field: str = "VmRSS") -> int:
     return int(next(line.split()[1] for line in lines if line.startswith(f"{field}:"))) * 1024
 
 
-def _processor_seconds(node: Node) -> float:
-    if node.process is None:
-        raise RuntimeError(f"{node.name} does not run")
-    # proc(5): utime and stime, the 14th and 15th; the name before them may hold spaces.
-    fields = (Path("/proc") / str(node.process.pid) / "stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 class Others:
     """What else than these daemons and this process keeps processors busy, from now on."""
 
@@ -246,7 +238,7 @@ class Others:
         return max(0.0, self._seconds() - self._at_first) / (time.perf_counter() - self._began)
 
     def _seconds(self) -> float:
-        own = sum(_processor_seconds(node) for node in self._nodes)
+        own = sum(cpu_seconds(node) for node in self._nodes)
         for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN):
             used = resource.getrusage(who)
             own += used.ru_utime + used.ru_stime

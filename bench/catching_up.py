@@ -11,45 +11,51 @@ import time
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
+from bench.daemons import cpu_seconds, import_folder
 from bench.documents import texts, write_folder
 from bench.report import Figure
 from pkn_protocol.records.signing import Ed25519Key, verify
 from tests.e2e.harness import Node, running, trust_each_other
 
 RECORDS = 10_000
-ROUNDS = 3
-LIMIT = 0.3
-_MOST_SECONDS = 120.0
+ROUNDS = 5
+LIMIT = 0.6
+_MOST_SECONDS_EACH = 0.02
 _MESSAGE_BYTES = 300
 _POLL_SECONDS = 0.05
+
+
+class CaughtUp(NamedTuple):
+    """`cpu_seconds` are the receiving daemon's, without the process that verifies for it."""
+
+    seconds: float
+    cpu_seconds: float
 
 
 def run() -> list[Figure]:
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         folder = Path(temporary)
         write_folder(folder / "documents", _documents(RECORDS))
-        anna = Node("Anna", folder)
-        rates: list[float] = []
-        public: list[float] = []
-        with running(anna):
-            anna.pkn("import", str(folder / "documents"), "--to", "public", "--yes")
-            for number in range(ROUNDS):
-                rates.append(_verifications())
-                public.append(_seconds(anna, Node(f"Bruno{number}", folder)))
-                rates.append(_verifications())
+        return [*_figures(folder, "public", LIMIT), *_figures(folder, "trusted", None)]
+
+
+def _figures(folder: Path, audience: str, limit: float | None) -> list[Figure]:
+    anna = Node("Anna", folder / audience)
+    rates: list[float] = []
+    times: list[float] = []
+    with running(anna):
+        import_folder(anna, folder / "documents", audience)
+        for number in range(ROUNDS):
+            times.append(catch_up(anna, Node(f"Bruno{number}", folder / audience), RECORDS).seconds)
+            rates.append(_verifications())
     rate = median(rates)
-    ratios = [RECORDS / seconds / rate for seconds in public]
+    ratios = [RECORDS / seconds / rate for seconds in times]
+    name = f"{RECORDS} records into an empty daemon, {audience}"
     return [
-        Figure(
-            f"{RECORDS} records from one daemon to an empty one",
-            median(ratios),
-            "× verifications of one core",
-            LIMIT,
-            at_least=True,
-            samples=ratios,
-        ),
-        Figure("… records a second", RECORDS / median(public), "1/s"),
+        Figure(name, median(ratios), "× verifications of one core", limit, at_least=True, samples=ratios),
+        Figure("… records a second", RECORDS / median(times), "1/s"),
         Figure("… verifications a second on one core", rate, "1/s", samples=rates),
     ]
 
@@ -67,23 +73,24 @@ def _documents(count: int) -> dict[str, str]:
     return made
 
 
-def _seconds(anna: Node, bruno: Node) -> float:
+def catch_up(anna: Node, bruno: Node, records: int) -> CaughtUp:
+    """Start Bruno's empty daemon, and let it take Anna's records."""
     with running(bruno):
         trust_each_other(anna, bruno)
-        before = _on_disk(bruno)
+        before, used = _on_disk(bruno), cpu_seconds(bruno)
         bruno.connect(anna)
         began = time.perf_counter()
-        while _on_disk(bruno) < before + RECORDS:
-            if time.perf_counter() - began > _MOST_SECONDS:
+        while _on_disk(bruno) < before + records:
+            if time.perf_counter() - began > _MOST_SECONDS_EACH * max(records, RECORDS):
                 raise RuntimeError("the records did not arrive in time")
             time.sleep(_POLL_SECONDS)
-        return time.perf_counter() - began
+        return CaughtUp(time.perf_counter() - began, cpu_seconds(bruno) - used)
 
 
 def _on_disk(node: Node) -> int:
     # Documents of the index, which are stored with the records. To go through the records themselves twenty
     # times a second took a quarter of a core from those who are measured.
-    [(count,)] = node.asked_of_disk("SELECT count(*) FROM document")
+    [(count,)] = node.asked_of_disk("SELECT coalesce(sum(documents), 0) FROM document_total")
     return int(count)
 
 

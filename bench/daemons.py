@@ -16,7 +16,7 @@ from pkn_protocol.control.query import DEFAULT_HITS
 from tests.e2e.harness import Node, running
 
 _QUIET_SECONDS = 1.0
-_MOST_WAITS = 120
+_MOST_WAITS = 900
 
 
 @contextmanager

@@ -14,7 +14,7 @@ from pkn_cli.client import ControlClient
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
 
 ROUNDS = 50
-ROUND_TRIPS, FSYNCS, PLUS_SECONDS = 5, 3, 0.020
+ROUND_TRIPS, FSYNCS, PLUS_SECONDS = 5, 3, 0.010
 _DEADLINE_SECONDS = 10.0
 
 

@@ -37,7 +37,7 @@ from tests.e2e.harness import Node
 PEOPLE = 100
 RECORDS = 100_000
 STARTS = 5
-MEMORY_MIB, START_SECONDS = 200.0, 2.0
+MEMORY_MIB, START_SECONDS = 150.0, 2.0
 _DAY_MS = 86_400_000
 _QUERIES = ("boundary layer", "supersonic flow over a wing", "heat transfer", "buckling of shells")
 

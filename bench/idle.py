@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import time
 
-import psutil
-
-from bench.daemons import filled, folder_of_documents
+from bench.daemons import cpu_seconds, filled, folder_of_documents, resident_mib, wait_until_idle
 from bench.report import Figure
 from tests.e2e.harness import Node, running, wait_for
 
@@ -16,12 +14,14 @@ MEMORY_MIB, CPU_PERCENT = 100.0, 1.0
 
 def run() -> list[Figure]:
     with folder_of_documents() as (folder, documents, name, count), filled(folder, documents) as node:
-        after_import = _memory(node)
+        wait_until_idle(node)
+        after_import = resident_mib(node)
         node.stop()
         neighbour = Node("Bruno", folder)
         with running(node, neighbour):
             node.connect(neighbour)
             wait_for("the neighbour to have all", lambda: neighbour.pkn("status")["items"] >= count)
+            wait_until_idle(neighbour)
             used, memory = _idle(node)
     details = {"documents": f"{count} of {name}", "neighbours": 1, "seconds": SECONDS}
     return [
@@ -31,21 +31,8 @@ def run() -> list[Figure]:
     ]
 
 
-def _process(node: Node) -> psutil.Process:
-    if node.process is None:
-        raise RuntimeError("the daemon does not run")
-    return psutil.Process(node.process.pid)
-
-
-def _memory(node: Node) -> float:
-    return float(_process(node).memory_info().rss) / 2**20
-
-
 def _idle(node: Node) -> tuple[float, float]:
     """Per cent of one processor, and MiB at the end."""
-    process = _process(node)
-    before = process.cpu_times()
+    before = cpu_seconds(node)
     time.sleep(SECONDS)
-    after = process.cpu_times()
-    used = after.user + after.system - before.user - before.system
-    return used / SECONDS * 100, _memory(node)
+    return (cpu_seconds(node) - before) / SECONDS * 100, resident_mib(node)

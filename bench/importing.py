@@ -14,16 +14,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
-import psutil
-
-from bench.daemons import client_of, folder_of_documents
+from bench.daemons import cpu_seconds, folder_of_documents, import_folder, wait_until_idle
+from bench.documents import notes, write_folder
 from bench.report import Figure
 from tests.e2e.harness import Node, running
 
 ROUNDS = 5
-LIMIT = 4.0
-_QUIET_SECONDS = 1.0
-_MOST_WAITS = 30
+LIMIT = 2.5
+FEW, MANY = 1400, 13_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +44,7 @@ def run() -> list[Figure]:
             public.append(_by_command(folder / f"public-{number}", documents, "public", count))
             sealed.append(_by_command(folder / f"sealed-{number}", documents, "trusted", count))
             daemon.append(_by_daemon(folder / f"daemon-{number}", documents, count))
+        few, many = _rate(folder / "few", FEW), _rate(folder / "many", MANY)
     details = {"documents": f"{count} of {name}", "alone_seconds": alone}
     seconds = median(one.seconds for one in public)
     return [
@@ -53,6 +52,7 @@ def run() -> list[Figure]:
         _ratio("the same for trusted people", sealed, alone, LIMIT, details),
         _ratio("the daemon alone, without the command", daemon, alone, None, details),
         Figure("documents a second", count / seconds, "1/s"),
+        Figure(f"rate with {MANY} notes", many / few, f"× that with {FEW}", 1.0, at_least=True),
         _plain("import", [one.seconds for one in public]),
         _plain("alone", alone),
         _plain("the daemon's processor time for it", [one.processor for one in public]),
@@ -91,50 +91,31 @@ def _by_command(folder: Path, documents: Path, audience: str, count: int) -> _Im
     """`pkn import` as a whole process, to a daemon that runs."""
     node = Node("Anna", folder)
     with running(node):
-        before = _processor_seconds(node)
+        before = cpu_seconds(node)
         began = time.perf_counter()
         summary = node.pkn("import", str(documents), "--to", audience, "--yes")
         seconds = time.perf_counter() - began
-        used = _processor_seconds(node) - before
+        used = cpu_seconds(node) - before
         _check(summary["imported"], count)
-        return _Import(seconds, used, _until_quiet(node) - before - used)
+        return _Import(seconds, used, wait_until_idle(node) - before - used)
 
 
 def _by_daemon(folder: Path, documents: Path, count: int) -> _Import:
     """From the request to the daemon's summary."""
     node = Node("Anna", folder)
     with running(node):
-        client = client_of(node)
-        before = _processor_seconds(node)
-        began = time.perf_counter()
-        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(documents)], "audience": "public"})
-        seconds = time.perf_counter() - began
-        used = _processor_seconds(node) - before
+        before = cpu_seconds(node)
+        seconds = import_folder(node, documents, "public")
+        used = cpu_seconds(node) - before
         _check(node.pkn("status")["items"], count)
-        if last.get("event") == "error":
-            raise RuntimeError(f"the import failed: {last}")
         return _Import(seconds, used, 0.0)
+
+
+def _rate(folder: Path, count: int) -> float:
+    write_folder(folder / "notes", notes(count))
+    return count / _by_daemon(folder, folder / "notes", count).seconds
 
 
 def _check(found: int, count: int) -> None:
     if found != count:
         raise RuntimeError(f"{found} of {count} documents were imported")
-
-
-def _processor_seconds(node: Node) -> float:
-    if node.process is None:
-        raise RuntimeError("the daemon does not run")
-    times = psutil.Process(node.process.pid).cpu_times()
-    return float(times.user + times.system)
-
-
-def _until_quiet(node: Node) -> float:
-    """Wait until a daemon has nothing left to do; its processor time then."""
-    used = _processor_seconds(node)
-    for _ in range(_MOST_WAITS):
-        time.sleep(_QUIET_SECONDS)
-        now = _processor_seconds(node)
-        if now - used < _QUIET_SECONDS / 100:
-            return now
-        used = now
-    raise RuntimeError("the daemon does not come to rest")

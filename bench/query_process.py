@@ -12,7 +12,7 @@ from bench.report import Figure
 from tests.e2e.harness import PKN
 
 ROUNDS = 25
-LIMIT = 2.0
+LIMIT = 1.3
 WORDS = "boundary layer transition"
 
 
@@ -48,6 +48,7 @@ def run() -> list[Figure]:
         Figure(
             "pkn query less the answer", median(ratios), "× python", LIMIT, samples=ratios, details=details
         ),
+        Figure("pkn query, whole", median(whole) / median(bare), "× python", LIMIT),
         Figure("pkn query, whole", median(whole) * 1000, "ms"),
         Figure("the daemon's answer to it", median(answers) * 1000, "ms"),
     ]
