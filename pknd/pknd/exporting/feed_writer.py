@@ -10,10 +10,11 @@ from urllib.parse import urlencode
 
 from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import did_key, parse_did_key
 from pknd.environment import Environment
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.services import ItemsService, QueryService
@@ -118,7 +119,15 @@ class FeedWriter:
         return found
 
     async def _asked(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
+        others = choice.everybody or choice.author is not None
         saved = await self._env.store.read(lambda db: find_watch(db, query))
+        if saved is not None:
+            choice = replace(
+                choice,
+                author=choice.author or (None if saved.author is None else did_key(saved.author)),
+                kind=choice.kind or (None if saved.kind is None else Kind(saved.kind)),
+                since=choice.since or saved.since,
+            )
         request = QueryRequest(
             query if saved is None else saved.query,
             choice.tags if saved is None else tuple(dict.fromkeys((*saved.tags, *choice.tags))),
@@ -127,11 +136,11 @@ class FeedWriter:
             choice.since,
             limit=MOST_HITS,
             scope=Scope.LOCAL,
+            each=True,
         )
         found: list[ItemSummary] = []
         async for update in self._queries.query(request):
             found = list(update.result.hits)
-        others = choice.everybody or choice.author is not None
         return [one for one in found if others or one.trust is Trust.SELF]
 
     async def _entry(
@@ -147,7 +156,8 @@ class FeedWriter:
             title=item.title,
             updated=item.time,
             published=item.dated if item.dated is not None else item.time,
-            author=item.author_name,
+            # The name that the user gave a person is not for the readers of a feed.
+            author=self._people.view.names.get(parse_did_key(item.author), item.author),
             uri=item.author,
             url=item.url,
             summary="" if item.text else item.excerpt,

@@ -13,6 +13,7 @@ from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.authoring.bookmarks import is_feed_entry
 from pknd.capture.captured import REFERENCE_ABOVE_BYTES
 from pknd.capture.export_notes import NotedFields
 from pknd.capture.front_matter import REMARKS_MARK
@@ -23,10 +24,11 @@ from pknd.exporting.folder import ExportFolder
 from pknd.exporting.front_matter import front_matter
 from pknd.exporting.layout import Exported, Layout, chosen, lay_out, place_of
 from pknd.exporting.relative_links import with_relative_links
-from pknd.exporting.remarks import remarks_text
+from pknd.exporting.remarks import page_section, remarks_text
 from pknd.items.content_reader import ContentReader
 from pknd.store.originals import OriginalChanged
 from pknd.store.records import Held, get_row
+from pknd.store.web_pages import page_text
 from pknd.trust.audiences import audience_label
 from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.trust.view import CurrentView, PeopleView
@@ -65,7 +67,13 @@ class MarkdownExport:
     def _lay_out(
         self, request: ExportRequest, view: PeopleView, folder: ExportFolder, db: sqlite3.Connection
     ) -> Layout:
-        layout = lay_out(db, chosen(db, request, view, now=self._env.now()), view, folder.earlier)
+        # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
+        kept = (
+            held
+            for held in chosen(db, request, view, now=self._env.now())
+            if held.record.expires is None or not is_feed_entry(db, held)
+        )
+        layout = lay_out(db, kept, view, folder.earlier)
         for path in layout.others:
             folder.keep(path)
         return layout
@@ -126,6 +134,8 @@ class MarkdownExport:
             links=others,
         )
         remarks = remarks_text(db, one.item, view, now=self._env.now())
+        if (page := page_text(db, held.record)) is not None:
+            remarks = (remarks or REMARKS_MARK) + page_section(page)
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")

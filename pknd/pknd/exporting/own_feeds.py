@@ -100,7 +100,8 @@ class OwnFeeds:
         """
         choice = await self._choice(secret)
         found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)
-        if not may_have(self._writer.labelled(choice), found.audience):
+        # A short reference could be guessed, and would open items that are not in this feed.
+        if item not in (found.id, found.item) or not may_have(self._writer.labelled(choice), found.audience):
             raise _unknown()
         return await self._writer.items.payload(found.id, timeout_s=_CONTENT_SECONDS, first=first, last=last)
 

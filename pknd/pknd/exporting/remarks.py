@@ -24,18 +24,25 @@ def remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: in
     return REMARKS_MARK + "\n" + "\n\n".join(_parts(db, item, view, now)) + "\n"
 
 
+def page_section(text: str) -> str:
+    """Write the saved page of a bookmark as a quotation."""
+    return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
+
+
 def _parts(db: sqlite3.Connection, item: Cid, view: PeopleView, now: int) -> Iterator[str]:
     said = remarks_on(db, item, now=now)
     if said.comments:
         yield "## Comments"
         held = {one.record.id for one in versions(db, item)}
         for one in comments_of(db, said.comments, view, versions=held):
-            yield f"{_name(one.author_name)}, {date_text(one.time // _DAY_MS * _DAY_MS)}:"
+            yield f"{_escaped(one.author_name)}, {date_text(one.time // _DAY_MS * _DAY_MS)}:"
             yield "\n".join(f"> {line}".rstrip() for line in one.text.splitlines())
     if said.ratings:
         yield "## Ratings"
-        yield "\n".join(f"- {_name(one.author_name)}: {one.value} of 5" for one in ratings_of(said, view).by)
+        yield "\n".join(
+            f"- {_escaped(one.author_name)}: {one.value} of 5" for one in ratings_of(said, view).by
+        )
 
 
-def _name(name: str) -> str:
-    return "".join(f"\\{char}" if char in "\\`*_[]<>" else char for char in " ".join(name.split()))
+def _escaped(text: str) -> str:
+    return "".join(f"\\{char}" if char in "\\`*_[]<>" else char for char in " ".join(text.split()))

@@ -45,6 +45,7 @@ from pknd.store.feeds import (
     entry_counts,
     feed_at,
     feed_numbered,
+    forget_lost_enclosures,
     removable_entries,
     remove_feed,
 )
@@ -127,6 +128,7 @@ class FeedService:
         for item in retracted:
             with suppress(DomainError):
                 await self._retracting.one(item)
+        await self._env.store.write(forget_lost_enclosures)
         return RemovedFeed(told, len(retracted))
 
     async def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import tempfile
 from collections import Counter
 from collections.abc import Mapping
@@ -15,12 +16,17 @@ from hypothesis import Phase, example, given, settings
 from hypothesis import strategies as st
 
 from pkn_cli.client import ControlClient
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.capture.links import found_links
 from pknd.contents.content import read_whole
 from pknd.exporting.file_names import NAME_BYTES
 from pknd.store.records import Filter, listed, versions
-from tests.e2e.inside import Inside
+from tests.e2e.inside import Inside, until_so
+from tests.pknd.authoring.test_web_pages import PAGE, keep
+from tests.pknd.folders.test_following import write
+from tests.pknd.http_client.site import serving, told
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
 NAMES = [
@@ -164,3 +170,40 @@ async def there_and_back(files: Mapping[str, bytes], folder: Path) -> None:
 def test_items_are_the_same_after_a_round_trip(files: dict[str, bytes]) -> None:
     with tempfile.TemporaryDirectory() as folder:
         asyncio.run(there_and_back(files, Path(folder)))
+
+
+async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
+    notes, out = write(folder / "notes", files), folder / "out"
+    author, friend, empty = (Inside(name, folder) for name in ("Author", "Friend", "Empty"))
+    async with author.running() as a, friend.running() as b, empty.running():
+        await b.people.trust(did_key(a.people.view.me), petname="Author")
+        await stream(author, "/v1/import", paths=[str(notes)], audience="public")
+        before = await everything(author)
+        await b.network.dial("127.0.0.1", a.network.port)
+
+        async def count() -> int:
+            return len((await b.items.listed(ListFilter(limit=1000))).items)
+
+        await until_so("all items", count, before.total())
+        assert (await stream(friend, "/v1/export/markdown", path=str(out), everybody=True))["missing"] == []
+        await stream(empty, "/v1/import", paths=[str(out)])
+        assert await everything(empty) == before
+
+
+@settings(max_examples=6, phases=[Phase.generate])
+@given(gardens())
+def test_items_are_the_same_after_the_network_and_a_friends_export(files: dict[str, bytes]) -> None:
+    public = {path: re.sub(rb"(?m)^(?:audience|draft):.*\n", b"", data) for path, data in files.items()}
+    with tempfile.TemporaryDirectory() as folder:
+        asyncio.run(through_a_friend(public, Path(folder)))
+
+
+async def test_a_saved_page_is_exported_and_no_import_shares_it(tmp_path: Path) -> None:
+    first, second, out = Inside("First", tmp_path), Inside("Second", tmp_path), tmp_path / "out"
+    async with serving() as site, first.running() as daemon, second.running():
+        site.answers["/"] = told(PAGE)
+        await keep(daemon, site.url("/"), "public", "my note")
+        await stream(first, "/v1/export/markdown", path=str(out))
+        assert "syzygy" in (out / "Tides & moons.md").read_text()
+        await stream(second, "/v1/import", paths=[str(out)])
+        assert await everything(second) == await everything(first)
