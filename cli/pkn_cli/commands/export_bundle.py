@@ -25,10 +25,14 @@ from pkn_protocol.control.kinds import Kind
     examples=["pkn export bundle notes.car", "pkn export bundle news.car --since 7d --tag physics"],
 )
 @click.argument("path", metavar="FILE", type=click.Path())
+@click.option(
+    "--to", type=click.Choice(["public", "trusted"]), help="With trusted: your items for trusted people too."
+)
 @selection
 def export_bundle(
     app: App,
     path: str,
+    to: str | None,
     everybody: bool,
     author: str | None,
     tags: tuple[str, ...],
@@ -40,10 +44,12 @@ def export_bundle(
     Carry the file on a stick, or send it. pkn import FILE adds its items there as if your machines had met:
     the signatures are checked, and your items stay yours. --since leaves out older versions and comments.
 
-    The file has public items alone. It is a CAR, which IPLD tools can list.
+    Without --to the file has public items alone. Items for trusted people stay sealed, and open only on
+    machines of theirs that yours knows of. So import a bundle of theirs first, and trust them.
     """
     request = BundleRequest(
         os.path.abspath(path),  # noqa: PTH100 - links are the daemon's to judge
+        to=to,
         everybody=everybody,
         author=author,
         tags=tags,
@@ -59,4 +65,6 @@ def export_bundle(
             f"{harmless(path)}  {size(summary.size)}, {count(summary.items, 'item')}, "
             f"{count(summary.records, 'record')}"
         )
+        if to is None:
+            app.note("it has public items alone; --to trusted adds those for the people you trust")
     finish_export(app, summary.missing)

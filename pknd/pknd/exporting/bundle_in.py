@@ -28,7 +28,7 @@ from pkn_protocol.records.payload import is_manifest
 from pknd.environment import Environment
 from pknd.exporting.awaited_contents import AwaitedContents
 from pknd.services import WorkService
-from pknd.sync.intake import NOT_WANTED, Taken
+from pknd.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
 from pknd.trust.view import CurrentView
 
 _BATCH_BYTES, _BATCH_SECTIONS = 8 * 1024 * 1024, 1000
@@ -119,12 +119,12 @@ class BundleImport:
         )
 
     async def _take_all(self, records: Sequence[bytes], packer: AuthorId) -> list[tuple[Taken, int]]:
-        """Store records; those of people who became known by them are given once more. Return what became of
-        them, with the number of each part."""
+        """Store records; those whose author or key became known by them are given once more. Return what
+        became of them, with the number of each part."""
         taken = await self._take(records, packer)
-        if not (taken.people_changed and NOT_WANTED in taken.refused):
+        if not (taken.people_changed and taken.refused):
             return [(taken, len(records))]
-        passed = frozenset(taken.refused.pop(NOT_WANTED))
+        passed = {*taken.refused.pop(NOT_WANTED, ()), *taken.refused.pop(SEALED_FOR_OTHERS, ())}
         again = [block for block in records if dag_cbor_cid(block) in passed]
         return [(taken, len(records) - len(again)), (await self._take(again, packer), len(again))]
 

@@ -25,18 +25,20 @@ from pknd.errors import DomainError
 from pknd.exporting.contents import MissingContents
 from pknd.exporting.layout import Exported, chosen, described
 from pknd.items.content_reader import ContentReader
+from pknd.people.service import People
 from pknd.store.blocks import get_block
+from pknd.store.circles import epochs_of, latest_grants
 from pknd.store.originals import OriginalChanged
 from pknd.store.people import device_record
 from pknd.store.records import get, get_row, standing_of, travelling_about
-from pknd.trust.view import CurrentView
+from pknd.trust.circles import PUBLIC, TRUSTED
 
 BATCH = 100
 _HEAD_BYTES = 64
 
 
 class BundleExport:
-    def __init__(self, env: Environment, people: CurrentView, contents: ContentReader) -> None:
+    def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
         self._env = env
         self._people = people
         self._contents = contents
@@ -49,7 +51,7 @@ class BundleExport:
         """
         path = Path(request.path)
         await asyncio.to_thread(_check, path)
-        scopes: Collection[bytes] = ()
+        scopes = await self._scopes(request.to)
         rows = await self._env.store.read(partial(self._chosen, request=request, scopes=scopes))
         part = path.with_name(f".{path.name[:50]}.{os.getpid()}.part")
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
@@ -71,6 +73,19 @@ class BundleExport:
         finally:
             part.unlink(missing_ok=True)
         yield BundleWritten(request.path, len(rows), bundle.records, size, tuple(absent.missing.values()))
+
+    async def _scopes(self, to: str | None) -> list[bytes]:
+        """List the epochs whose sealed records are packed."""
+        if to in (None, PUBLIC):
+            return []
+        if to != TRUSTED:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f'a bundle cannot be for "{to}"', "use trusted or public"
+            )
+        # A device may be known only from a bundle, and have no key yet.
+        await self._people.admit_members(TRUSTED)
+        found = await self._env.store.read(lambda db: epochs_of(db, self._env.keys.author, TRUSTED))
+        return [one.key.tag for one in found]
 
     def _chosen(self, db: sqlite3.Connection, request: BundleRequest, scopes: Collection[bytes]) -> list[int]:
         """The rows of the items that are packed, the oldest first."""
@@ -115,6 +130,17 @@ class _Bundle:
             raise LookupError("the device's own record is not in the store")
         self._file.write(header_bytes([device]))
         self._introduce(db, self._env.keys.author)
+        for scope in self._scopes:
+            for grant in latest_grants(db, self._env.keys.author, scope):
+                self._write(grant.id, grant.block)
+        retractions = db.execute(
+            "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
+            " ON outside.inner = opened.rowid WHERE opened.kind = 'retraction' AND opened.author = ?",
+            (self._env.keys.author,),
+        )
+        for cid, block, scope in retractions:
+            if scope in self._scopes:
+                self._write(cid, block)
 
     def add(self, rows: Sequence[int]) -> None:
         """Write the records about some items, and then their contents."""

@@ -19,11 +19,11 @@ from pknd.environment import Environment
 from pknd.exporting.bundle_out import BundleExport
 from pknd.exporting.markdown import MarkdownExport
 from pknd.items.content_reader import ContentReader
-from pknd.trust.view import CurrentView
+from pknd.people.service import People
 
 
 class Exports:
-    def __init__(self, env: Environment, people: CurrentView, contents: ContentReader) -> None:
+    def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
         self._env = env
         self._people = people
         self._contents = contents

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
@@ -22,6 +23,9 @@ from pknd.store.ingest import Status, ingest
 from pknd.store.removed_devices import is_void, removal_notices, removed_at
 from pknd.trust.circles import TRUSTED, granted_devices, known_epoch
 from pknd.trust.named_circles import farewells_for, keys_for, take_rosters
+
+_MOST_STORED = 16
+"""Grants that are tried for one bundle: enough for 2,048 devices."""
 
 
 class GrantKeeper:
@@ -92,6 +96,26 @@ class GrantKeeper:
         async with self._taking:
             return await self._take(blocks, link)
 
+    async def open_stored(self, author: AuthorId) -> bool:
+        """Open the grants of an author that came in a bundle; whether a key was new."""
+        now, device_key = self._env.now(), self._env.keys.device_key
+
+        def work(db: sqlite3.Connection) -> bool:
+            new = False
+            # The store has checked that each was signed by a device of this author.
+            rows = db.execute(
+                "SELECT block FROM record WHERE kind = 'grant' AND author = ?"
+                " AND scope NOT IN (SELECT tag FROM epoch) ORDER BY time DESC LIMIT ?",
+                (author, _MOST_STORED),
+            ).fetchall()
+            for record in (decode_record(block) for (block,) in reversed(rows)):
+                if not (is_named(record) or is_void(db, record)):
+                    with suppress(CannotOpen):
+                        new |= _add_keys(db, record, open_grant(record, device_key), now=now)
+            return new
+
+        return await self._env.store.write(work)
+
     async def _take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
         def opened() -> list[tuple[Record, list[EpochKey]]]:
             found: list[tuple[Record, list[EpochKey]]] = []
@@ -120,15 +144,20 @@ class GrantKeeper:
                 if not keys or is_named(record) or is_void(db, record):
                     continue
                 ingest(db, record, now=now)
-                circle = circle_granted(record) or TRUSTED
-                for number, key in enumerate(keys):
-                    new |= add_epoch(db, key, record.author, circle, now=now, current=number == 0)
+                new |= _add_keys(db, record, keys, now=now)
             return new
 
         new = await self._env.store.write(work)
         if new:
             await self._people.refresh()
         return new
+
+
+def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:
+    circle, new = circle_granted(grant) or TRUSTED, False
+    for number, key in enumerate(keys):
+        new |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
+    return new
 
 
 def _take_removals(

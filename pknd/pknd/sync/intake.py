@@ -35,6 +35,7 @@ from pknd.sync.signatures import Signatures
 
 _PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant"})
 
+SEALED_FOR_OTHERS = "sealed for others"
 NOT_WANTED = "not wanted"
 """Reason for refusing a record by somebody beyond the horizon."""
 
@@ -114,7 +115,7 @@ class Intake:
                 elif (epoch := epochs.get(record.body.tag)) is not None:
                     unverified.append(Arrival(record, open_unverified(record, epoch)))
                 else:
-                    taken.refused.setdefault("sealed for others", []).append(record.id)
+                    taken.refused.setdefault(SEALED_FOR_OTHERS, []).append(record.id)
             except InvalidKey:
                 taken.refused.setdefault("about an invalid key", []).append(record.id)
             except (RecordError, BadEncoding, CannotOpen) as error:

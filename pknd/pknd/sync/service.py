@@ -136,6 +136,8 @@ class Sync:
             self._strangers.met(packer)
         wanted = (view.near | {packer}) - view.blocked
         taken = await self._intake.take(blocks, wanted.__contains__, partial(may_bring, view, packer))
+        if packer != view.me and await self._grants.open_stored(packer):
+            taken.people_changed = True
         await self._note_people(taken)
         self.announce(taken.added)
         return taken

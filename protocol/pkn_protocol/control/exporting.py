@@ -50,8 +50,8 @@ class ExportSummary:
 
 @dataclass(frozen=True, slots=True)
 class BundleRequest:
-    """`path` is the absolute path of the file to write. `to` is trusted, a circle or a reference to a person:
-    then the file has what is sealed for them, too. The other fields are those of `ExportRequest`; `since`
+    """`path` is the absolute path of the file to write. `to` is public or trusted: then the file has
+    what is sealed for trusted people, too. The other fields are those of `ExportRequest`; `since`
     chooses records."""
 
     path: str

@@ -105,3 +105,23 @@ async def test_a_damaged_file_brings_what_stands_before(tmp_path: Path) -> None:
         (tmp_path / "notes.md").write_text("mine")
         with pytest.raises(Exception, match="another file"):
             await stream(anna, "/v1/export/bundle", path=str(tmp_path / "notes.md"))
+
+
+async def test_sealed_items_open_for_trusted_people_alone(tmp_path: Path) -> None:
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    file = tmp_path / "stick.car"
+    async with anna.running() as a, bruno.running() as b, chiara.running():
+        plans = await publish(anna, "# Plans\n\nhidden words", "trusted")
+        await publish(anna, "# Diary", "private")
+        await a.people.trust(did_key(b.people.view.me), petname="Bruno")
+        await stream(bruno, "/v1/export/bundle", path=str(file))
+        await take(anna, file)
+        assert (await stream(anna, "/v1/export/bundle", path=str(file), to="trusted"))["items"] == 1
+        assert b"hidden" not in file.read_bytes()
+        assert (await take(chiara, file))["refused"] == {"sealed for others": 1} and not await items(chiara)
+        assert (await take(bruno, file))["refused"] == {}
+        assert (await b.items.show(plans, fetch=False, timeout_s=1)).text == "# Plans\n\nhidden words"
+        await a.items.retract(plans)
+        await stream(anna, "/v1/export/bundle", path=str(file), to="trusted")
+        await take(bruno, file)
+        assert not await items(bruno)
