@@ -236,7 +236,16 @@ def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tupl
         f"/people/{bruno.id}",
         f"/people/{bruno.id}/meet",
     ]
-    addresses += ["/machine", "/tags", "/who?q=hedges", "/bookmarks", "/feeds", "/folders"]
+    addresses += [
+        "/machine",
+        "/tags",
+        "/who?q=hedges",
+        "/bookmarks",
+        "/feeds",
+        "/folders",
+        "/circles",
+        "/devices",
+    ]
     # The checker is a script that the page's own policy would refuse.
     looks: list[dict[str, Any]] = [
         {"viewport": {"width": 360, "height": 800}, "color_scheme": "dark"},

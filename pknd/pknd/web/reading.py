@@ -18,6 +18,7 @@ from pknd.web.links import PICTURES, Links, player_of
 from pknd.web.renderer import as_written
 from pknd.web.texts import cleaned
 from pknd.web.threads import threads
+from pknd.web.versions import may_edit
 from pknd.web.words import measures
 
 _FETCH_SECONDS = 5.0
@@ -64,6 +65,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
         digest=_digest(detail),
+        may_edit=may_edit(detail),
         measures=measures(detail),
     )
 

@@ -8,7 +8,7 @@ from typing import Any
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, TextState
+from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
 from pkn_protocol.control.pages import CutRequest, MergeRequest
 from pkn_protocol.control.people import Trust
 from pknd.errors import DomainError
@@ -30,6 +30,11 @@ def routes() -> list[web.RouteDef]:
     ]
 
 
+def may_edit(item: ItemDetail) -> bool:
+    """Tell whether to offer an edit: of an own item, a public page or a circle's."""
+    return item.trust is Trust.SELF or (item.kind == "page" and item.audience not in ("trusted", "me"))
+
+
 async def _changes(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     before, after = request.query.get("from") or None, request.query.get("to") or None
@@ -46,7 +51,7 @@ async def _changes(request: web.Request) -> web.StreamResponse:
         request,
         "changes.html",
         changes=changes,
-        kind=(await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)).kind,
+        may_edit=may_edit(await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)),
         places=await asyncio.to_thread(lambda: list(places(changes.diff))),
         by=by,
         near=near,
