@@ -100,6 +100,7 @@ def test_a_crowd_is_hardly_among_the_first_results(
             counts["lifted"] += len(set(new).difference(old, adverts))
         for shown in unfolded_of_crowd(town, number):
             counts[f"items with {shown} shown"] += 1
+            assert shown <= 3
     print(dict(counts))
     assert counts["results"] > 0
     assert counts["adverts"] + counts["lifted"] < counts["results"] * most

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.agreement import Agreement
-from pkn_protocol.sync.facts import Circle, Meeting
+from pkn_protocol.sync.facts import Circle, Horizon, Meeting
+from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import author_id, device_of
 
@@ -31,3 +34,30 @@ def test_a_circle_of_one_is_proven_between_its_two_people_and_not_shown_to_other
     assert before is not None
     # One person began to write to another: nothing more is said here.
     assert to_cat.proofs(CIRCLES) is None
+
+
+@pytest.mark.parametrize("here", [False, True])
+@pytest.mark.parametrize("there", [False, True])
+def test_all_members_are_compared_once_both_sides_know_the_circle_as_open(here: bool, there: bool) -> None:
+    ours, theirs = ({SHARED.tag: Circle(SHARED, ANN, frozenset({BEN}), one)} for one in (here, there))
+    ann = meeting(BEN, outbound=True)
+    assert not ann.verify(ours)
+    assert ann.lacks_key(ours) is here
+    assert not meeting(CAT, outbound=True).lacks_key(ours)
+    assert ann.query(0).open_scopes == ()
+    shown = meeting(ANN, outbound=False).proofs(theirs)
+    assert shown is not None
+    ann.shown(shown)
+    assert ann.verify(ours)
+    assert not ann.lacks_key(ours)
+    assert ann.query(0).open_scopes == ((SHARED.tag,) if here and there else ())
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+@pytest.mark.parametrize("is_near", [False, True])
+def test_members_are_wanted_only_from_members_of_an_open_circle(is_open: bool, is_near: bool) -> None:
+    eve = author_id("eve")
+    horizon = Horizon(ANN, {ANN: 0, BEN: 1, eve: 1} if is_near else {ANN: 0})
+    shared = Shared(horizon, {SHARED.tag: Circle(SHARED, ANN, frozenset({BEN, CAT}), is_open)})
+    assert (CAT in shared.wanted_from(BEN)) is is_open
+    assert CAT not in shared.wanted_from(eve)

@@ -79,6 +79,10 @@ def test_proofs_of_a_circle_that_are_lost_are_shown_again(lost: set[int]) -> Non
     world.frames.clear()
     world.run(5 * MINUTE)
     assert world.frames == {"Compare": 5, "Same": 5, "Circles": 2}
+    # A proof at each change would tell when circles with other people change.
+    ann.knows(dict(circle))
+    world.run(100)
+    assert world.frames["Circles"] == 2
 
 
 def test_who_learns_a_key_late_takes_what_was_proven_before() -> None:
