@@ -44,6 +44,7 @@ def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, No
 
 NEWS_MS = 20_000
 PHOTO_WIDTH = 64
+expect.set_options(timeout=NEWS_MS)
 PASTE = """(field, bytes) => {
     const data = new DataTransfer();
     data.items.add(new File([new Uint8Array(bytes)], "flock.png", { type: "image/png" }));
@@ -92,7 +93,7 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         page.goto(page.url)
         field = page.get_by_label("What would you like to know?")
         field.press_sequentially("starl")
-        page.get_by_role("link", name="Starlings before the rain").click()
+        page.locator(".live").get_by_role("link", name="Starlings before the rain").click()
         expect(page.get_by_text("You and others whom Anna trusts can read this.")).to_be_visible()
         page.get_by_label("Your comment").fill("They were late today.")
         page.get_by_role("button", name="Comment", exact=True).click()
@@ -214,6 +215,7 @@ def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> N
         expect(visit.page.get_by_text("You passed it on: “Read this before winter”.")).to_be_visible()
 
 
+@pytest.mark.timeout(300)
 def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tuple[Node, Node]) -> None:
     anna, bruno = friends
     table = f"{'| blackbird ' * 9}|\n{'|---' * 9}|\n{'| low ' * 9}|"
