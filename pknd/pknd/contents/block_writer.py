@@ -9,9 +9,11 @@ import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future, wait
+from contextlib import suppress
 from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.payload import BLOCK_BYTES
 from pknd.environment import Environment
 from pknd.store.blocks import put_block, put_files
 from pknd.store.errors import translated
@@ -21,7 +23,9 @@ from pknd.threads import over
 
 _MOST_IN_GROUP = 8
 """8 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
-MOST_WAITING = 12
+_GATHER_S = 0.04
+"""Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
+MOST_WAITING = 20
 """Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
 
 
@@ -88,15 +92,26 @@ class BlockWriter:
         """
         while True:
             await self._came.wait()
+            await self._gather()
             self._group = self._waiting[:_MOST_IN_GROUP]
             del self._waiting[:_MOST_IN_GROUP]
-            if not self._waiting:
+            if self._waiting:
+                self._came.set()
+            else:
                 self._came.clear()
             if self._group:
                 kept = await self._keep(self._group)
                 lost = [received.cid for received in self._group if received.cid not in kept]
                 whole, self._group = [a for a in self._group if a.cid in kept], []
                 await self._kept(whole, lost)
+
+    async def _gather(self) -> None:
+        """Wait a moment for a full group, if a whole block shows that more may follow."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_GATHER_S):
+                while 0 < len(self._waiting) < _MOST_IN_GROUP and self._waiting[-1].size == BLOCK_BYTES:
+                    self._came.clear()
+                    await self._came.wait()
 
     async def close(self) -> None:
         """Close files that were not written, once no thread uses them.
