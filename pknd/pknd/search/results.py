@@ -88,6 +88,8 @@ class Findings:
 
         Many long texts take long to compare, so it is done once, and beside the threads that read.
         """
+        if len(self.ranks) < 2:
+            return self.groups(view, request)
         if self._groups is None or self._groups[0] is not view:
             self._groups = view, await asyncio.to_thread(self.groups, view, request)
         return self._groups[1]
@@ -102,7 +104,7 @@ class Findings:
                 record = self.held[cid].record
                 believed = without_sketch(record) if record.author in view.doubted else record
                 shown.append(Ranked(believed, rank.distance * rank.crowd))
-        if request.each:
+        if request.each or len(shown) < 2:
             return [VariantGroup(one) for one in shown[: request.limit]]
         return self.variants.grouped(shown, request.limit)
 

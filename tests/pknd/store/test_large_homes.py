@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Callable
 
 from pknd.search.local import admitted
 from pknd.store.batch import Arrival, ingest_many
@@ -14,7 +15,7 @@ from tests.pknd.store.people import NOW, Person
 
 def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, anna: Person) -> None:
     anna.join(db)
-    reads = {
+    reads: dict[str, Callable[[], object]] = {
         "filter": lambda: admitted(db, range(1, 65), Filter(now=NOW, author=anna.author)),
         "profile": lambda: current(db, anna.author, "profile"),
         "grants": lambda: list(of_kind(db, "grant", anna.author)),

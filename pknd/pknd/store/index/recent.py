@@ -1,6 +1,6 @@
 """Postings of the newest documents, before they are sorted into a run (SPEC, On disk, Postings).
 
-What is written together is one row. Rows are joined by the dozen, and when they hold enough documents they
+What is written together is one row. Small rows are joined, and when all hold enough documents they
 become a run. A query reads all of them.
 """
 
@@ -16,8 +16,10 @@ from pkn_protocol.number_sets import are_among
 from pknd.store.index.postings import Postings, Words, blob_of, codes_of, joined, keys_of, words_of
 from pknd.store.index.runs import write_run
 
-MOST_ROWS = 64
-"""Rows are joined when there are so many."""
+MOST_ROWS = 8
+"""Small rows are joined when there are so many: a query looks for each stem in each row."""
+_SMALL_POSTINGS = 16 * 1024
+"""A larger row is not written again until it goes into a run."""
 MOST_POSTINGS = 128 * 1024
 """Recent postings, some 2,000 documents: what a query can look through in a fraction of a millisecond."""
 
@@ -28,11 +30,13 @@ def put(db: sqlite3.Connection, postings: Postings) -> None:
         write_run(db, postings, level=0)
         return
     _insert(db, postings)
-    rows, held = db.execute("SELECT count(*), coalesce(sum(count), 0) FROM recent_posting").fetchone()
+    held, small = db.execute(
+        "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_POSTINGS,)
+    ).fetchone()
     if held >= MOST_POSTINGS:
-        write_run(db, _take_all(db), level=0)
-    elif rows >= MOST_ROWS:
-        _insert(db, _take_all(db))
+        write_run(db, _take(db, below=held + 1), level=0)
+    elif small >= MOST_ROWS:
+        _insert(db, _take(db, below=_SMALL_POSTINGS))
 
 
 def all_of(db: sqlite3.Connection) -> list[Postings]:
@@ -70,10 +74,12 @@ def _rows(db: sqlite3.Connection) -> Iterator[tuple[int, Postings]]:
         yield rowid, Postings(words_of(stems), words_of(entries), codes_of(codes))
 
 
-def _take_all(db: sqlite3.Connection) -> Postings:
-    together = joined(all_of(db))
-    db.execute("DELETE FROM recent_posting")
-    return together
+def _take(db: sqlite3.Connection, *, below: float) -> Postings:
+    """Delete the rows with fewer postings than `below`, and return these."""
+    rows = db.execute("DELETE FROM recent_posting WHERE count < ? RETURNING stems, entries, codes", (below,))
+    return joined(
+        Postings(words_of(stems), words_of(entries), codes_of(codes)) for stems, entries, codes in rows
+    )
 
 
 def _insert(db: sqlite3.Connection, postings: Postings) -> None:
