@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.reach.direct import CALLER_BURST
 from tests.conftest import REPOSITORY
 from tests.e2e import lying_friend
-from tests.e2e.harness import running, trust_each_other, wait_for
+from tests.e2e.harness import PKN, running, trust_each_other, wait_for
 from tests.e2e.internet import Machine, internet
 from tests.pknd.channel.party import Party
 
@@ -315,3 +315,18 @@ def test_false_addresses_cause_few_packets_none_at_home_and_hinder_no_meeting(
             assert agreed == (CALLER_BURST if trusted else 0)
             assert agreed <= outside <= 6 * agreed
             assert at_home == 0
+
+
+@long
+def test_a_further_machine_joins_from_another_home(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        hugo, desk, laptop = net.server("Hugo"), net.laptop("Anna", net.home()), net.laptop("New", net.home())
+        with friends_of(hugo, desk):
+            wait_for("Hugo's consent", lambda: desk.get("status")["reach"]["state"] == "introduced")
+            invitation = desk.pkn("device", "invite")["invitation"]
+            try:
+                laptop.namespace.run(str(PKN), "--home", str(laptop.home), "up", "--join", invitation)
+                wait_for("the two machines", lambda: laptop.peer(desk).get("way") == "direct")
+                exchange_files(desk, laptop)
+            finally:
+                laptop.run("down")

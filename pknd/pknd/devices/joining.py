@@ -7,6 +7,7 @@ import sqlite3
 import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
+from functools import partial
 from hashlib import blake2b
 from importlib.metadata import version
 
@@ -28,6 +29,7 @@ from pknd.config.settings import Listen
 from pknd.errors import DomainError
 from pknd.home import Home
 from pknd.invitations.accepting import checked_invitation
+from pknd.invitations.introducers import dial_through
 from pknd.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
 from pknd.invitations.reaching import InviterNotReached, dial_inviter
 from pknd.keys.secrets import (
@@ -40,6 +42,7 @@ from pknd.keys.secrets import (
 )
 from pknd.peers.service import join_address
 from pknd.people.devices import host_name
+from pknd.reach.memory import note_introducer
 from pknd.store.database import owner_of
 from pknd.store.ingest import ingest
 from pknd.store.peers import add_address
@@ -103,7 +106,10 @@ class DeviceJoin:
         def work(db: sqlite3.Connection) -> None:
             for record in records:
                 ingest(db, record, now=max(self.now, record.time))
-            add_address(db, link.peer.device, link.peer.author, join_address(*link.remote), Found.MANUAL)
+            if link.route.relay is not None:
+                note_introducer(db, link.peer.author, link.route.relay.author)
+            dialled = link.route.relay or link.peer
+            add_address(db, dialled.device, dialled.author, join_address(*link.remote), Found.MANUAL)
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)
@@ -121,7 +127,7 @@ class DeviceJoin:
         network = self._guest_network(seed)
         await network.start(Listen("127.0.0.1", 0), _GuestHandlers())
         try:
-            link = await dial_inviter(network, None, self.invitation)
+            link = await dial_inviter(network, partial(dial_through, network), self.invitation)
             return link, await self._ask(link, seed)
         except InviterNotReached as error:
             problems = "; ".join(f"{one.address}: {one.problem}" for one in error.problems)

@@ -11,9 +11,10 @@ from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.hashes import handle_proof, invitation_handle
 from pknd.channel.link import Link
 from pknd.channel.network import Network
-from pknd.channel.route import Way
-from pknd.reach.requests import Declined
+from pknd.channel.route import Route, Way, contact_of
+from pknd.reach.requests import Declined, granted
 from pknd.reach.service import Reach
+from pknd.reach.sockets import connect, show_ticket
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,25 +44,34 @@ class Introducers:
         await self.reach.consent_changed()
 
     async def dial_through(self, address: Address, invitation: Invitation) -> Link:
-        """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
+        """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""
         if self.reach.friends.is_off:
             raise ConnectionError("not asked, because the setting reach is off")
-        remote = (address.host, address.port)
-        known = (
-            link for link in self.network.links.values() if link.remote == remote and not link.is_relayed
-        )
-        friend = next(known, None) or await self.network.dial(*remote)
-        proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
-        try:
-            link = await self.reach.connections.relayed(friend, m.Relay(proof=proof), None)
-        except Declined as declined:
-            if declined.state is not m.ReachState.UNAVAILABLE:
-                raise
-            raise ConnectionError("the inviter is offline, or the invitation is no longer open") from None
-        if invitation.is_by(link.peer.author):
-            memory, pair = self.reach.memory, (link.peer.author, friend.peer.author)
+        link = await dial_through(self.network, address, invitation)
+        if (relay := link.route.relay) is not None and invitation.is_by(link.peer.author):
+            memory, pair = self.reach.memory, (link.peer.author, relay.author)
             if pair not in memory.inviters:
                 memory.inviters.append(pair)
             await memory.save()
-            await self.reached(friend)
+            if (friend := self.network.links.get(relay.device)) is not None:
+                await self.reached(friend)
         return link
+
+
+async def dial_through(network: Network, address: Address, invitation: Invitation) -> Link:
+    """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
+    remote = (address.host, address.port)
+    known = (link for link in network.links.values() if link.remote == remote and not link.is_relayed)
+    friend = next(known, None) or await network.dial(*remote)
+    proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
+    try:
+        ticket = (await granted(friend, m.Relay(proof=proof))).ticket
+    except Declined as declined:
+        if declined.state is not m.ReachState.UNAVAILABLE:
+            raise
+        ticket = None
+    if ticket is None:
+        raise ConnectionError("the inviter is offline, or the invitation is no longer open")
+    listener = (friend.address, address.port) if friend.remote == remote else remote
+    pipe = await show_ticket(await connect(listener), ticket)
+    return await network.dial_over(pipe, Route(Way.RELAYED, relay=contact_of(friend.peer)))

@@ -241,7 +241,7 @@ class Joining:
                 continue
             if made_it or reply.state is not m.JoinState.UNKNOWN:
                 return link, reply
-        link = await dial_inviter(self._network, self._introducers, attempt.content)
+        link = await dial_inviter(self._network, self._introducers.dial_through, attempt.content)
         await self._reached(link)
         return link, await self._ask(attempt, link)
 

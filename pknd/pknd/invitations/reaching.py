@@ -11,7 +11,6 @@ from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.channel.link import Link
 from pknd.channel.network import Network
-from pknd.invitations.introducers import Introducers
 from pknd.peers.service import join_address
 
 DIAL_SECONDS = 8.0
@@ -43,7 +42,9 @@ def is_at(link: Link, invitation: Invitation) -> bool:
     return any(Address(host, port) in invitation.addresses for host in (link.remote[0], link.address))
 
 
-async def dial_inviter(network: Network, introducers: Introducers | None, invitation: Invitation) -> Link:
+async def dial_inviter(
+    network: Network, through: Callable[[Address, Invitation], Awaitable[Link]], invitation: Invitation
+) -> Link:
     """Connect to the inviter at the addresses of the invitation, or else through its introducers.
 
     Raises:
@@ -53,10 +54,9 @@ async def dial_inviter(network: Network, introducers: Introducers | None, invita
         join_address(one.host, one.port): partial(network.dial, one.host, one.port)
         for one in invitation.addresses
     }
-    if introducers is not None:
-        for one in invitation.introducers:
-            name = f"the inviter's friend at {join_address(one.host, one.port)}"
-            ways[name] = partial(introducers.dial_through, one, invitation)
+    for one in invitation.introducers:
+        name = f"the inviter's friend at {join_address(one.host, one.port)}"
+        ways[name] = partial(through, one, invitation)
     dials = [
         asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
         for place, (name, way) in enumerate(ways.items())

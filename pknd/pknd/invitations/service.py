@@ -74,8 +74,7 @@ class InvitationDesk:
         # The local network comes first. Its further addresses give way to those for the internet.
         own = self._addresses()
         first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()))
-        # A new machine knows no friend yet, through whom it could go on after its admission.
-        introducers = fitting_introducers(self._introducers.available(), first) if kind is Kind.PERSON else ()
+        introducers = fitting_introducers(self._introducers.available(), first)
         content = Invitation(
             kind,
             hash_key(self._env.keys.author),

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import socket
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_public
-from pkn_protocol.reach.hashes import TICKET_PREFIX
 from pknd.channel.link import Link
 from pknd.channel.network import Network
 from pknd.channel.route import Route, Way, contact_of
 from pknd.reach.direct import Direct
 from pknd.reach.friends import Friends
 from pknd.reach.requests import Declined, Requests
-from pknd.reach.sockets import connect
+from pknd.reach.sockets import connect, show_ticket
 from pknd.reach.tasks import Tasks
 
 MOST_INTRODUCERS = 3
@@ -49,10 +47,10 @@ class Connections:
                 return await self._pipe(friend, m.Relay(link.peer.device))
         raise problem
 
-    async def relayed(self, friend: Link, request: m.Relay, contact: m.Contact | None) -> Link:
+    async def relayed(self, friend: Link, contact: m.Contact) -> Link:
         """Connect to a device through a friend's pipe; also raises ChannelError."""
         route = Route(Way.RELAYED, contact, contact_of(friend.peer))
-        return await self._network.dial_over(await self._pipe(friend, request), route)
+        return await self._network.dial_over(await self._pipe(friend, m.Relay(contact.device)), route)
 
     def answer(self, link: Link, come: m.Come) -> m.Arranged:
         """Agree to bring a ticket to the peer, and to be the server on that connection."""
@@ -68,21 +66,16 @@ class Connections:
             raise Declined
 
         async def serve() -> None:
-            await self._network.adopt(await self._show(link, come.ticket), route)
+            await self._network.adopt(await show_ticket(await self._beside(link), come.ticket), route)
 
         self._tasks.begin(serve())
         return m.Arranged()
 
     async def _pipe(self, friend: Link, request: m.Relay) -> socket.socket:
-        ticket = None if friend.is_relayed else (await self._requests.ask(friend, request)).ticket
+        ticket = (await self._requests.ask(friend, request)).ticket
         if ticket is None:
             raise Declined
-        return await self._show(friend, ticket)
-
-    async def _show(self, link: Link, ticket: bytes) -> socket.socket:
-        with await self._beside(link) as connection:
-            await asyncio.get_running_loop().sock_sendall(connection, TICKET_PREFIX + ticket)
-            return connection.dup()
+        return await show_ticket(await self._beside(friend), ticket)
 
     async def _beside(self, link: Link) -> socket.socket:
         if link.route.way is Way.PUNCHED:

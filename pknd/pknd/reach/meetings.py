@@ -159,7 +159,7 @@ class Meetings:
             await pipe_is_due.wait()
         try:
             link = self.network.links.get(contact.device)
-            link = link or await self.connections.relayed(friend, m.Relay(contact.device), contact)
+            link = link or await self.connections.relayed(friend, contact)
             took_ms = round((self.env.monotonic() - began) * 1000)
             log.event("reach.met", device=contact.device.hex()[:16], way=link.route.way.value, ms=took_ms)
         finally:

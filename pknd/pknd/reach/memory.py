@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sqlite3
 from typing import Any
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -31,9 +32,11 @@ class Memory:
         saved = await self._env.store.read(lambda db: get_setting(db, _KEY))
         self._saved = saved or self._saved
         found: dict[str, Any] = json.loads(self._saved)
-        self.guests = [_author(guest) for guest in found["guests"]]
-        self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found["inviters"]]
-        self._unpunchable = {DeviceId(bytes.fromhex(device)): at for device, at in found["unpunchable"]}
+        self.guests = [_author(guest) for guest in found.get("guests", ())]
+        self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
+        self._unpunchable = {
+            DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())
+        }
 
     async def save(self) -> None:
         """Write what has changed."""
@@ -61,6 +64,13 @@ class Memory:
             "unpunchable": [(device.hex(), at) for device, at in self._unpunchable.items()],
         }
         return json.dumps(facts).encode()
+
+
+def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
+    """Add to `Memory.inviters` before the daemon starts."""
+    facts = json.loads(get_setting(db, _KEY) or "{}")
+    facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
+    put_setting(db, _KEY, json.dumps(facts).encode())
 
 
 def _author(text: str) -> AuthorId:

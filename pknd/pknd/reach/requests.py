@@ -62,19 +62,9 @@ class Requests:
         self._received = RateLimit(BURST, RATE, clock)
 
     async def ask(self, link: Link, request: Request) -> m.Arranged:
-        """Return the reply that grants a request; raises Declined."""
+        """Make a request within this side's budget; raises Declined."""
         self._sent.take(link.peer.device)
-        hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
-        try:
-            reply = await link.request(request, timeout_s=hops * ANSWER_SECONDS)
-        except (LinkClosed, TimeoutError) as error:
-            link.check()
-            raise Declined from error
-        if not isinstance(reply, m.Arranged):
-            raise Declined
-        if reply.state is not m.ReachState.AGREED:
-            raise Declined(reply.state)
-        return reply
+        return await granted(link, request)
 
     def count(self, link: Link) -> None:
         """Count a request of a peer; raises ChannelError if it is one too many."""
@@ -82,3 +72,18 @@ class Requests:
             self._received.take(link.peer.device)
         except Declined:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many requests for connections") from None
+
+
+async def granted(link: Link, request: Request) -> m.Arranged:
+    """Return the reply that grants a request; raises Declined."""
+    hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
+    try:
+        reply = await link.request(request, timeout_s=hops * ANSWER_SECONDS)
+    except (LinkClosed, TimeoutError) as error:
+        link.check()
+        raise Declined from error
+    if not isinstance(reply, m.Arranged):
+        raise Declined
+    if reply.state is not m.ReachState.AGREED:
+        raise Declined(reply.state)
+    return reply

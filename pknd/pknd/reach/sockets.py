@@ -7,6 +7,7 @@ import socket
 
 from pkn_protocol.channel.messages import Endpoint
 from pkn_protocol.reach.addresses import is_ipv6
+from pkn_protocol.reach.hashes import TICKET_PREFIX
 
 CONNECT_SECONDS = 3.5
 """The system repeats a lost first packet after one second, and again after three."""
@@ -28,6 +29,13 @@ async def connect(
         connection.close()
         raise
     return connection
+
+
+async def show_ticket(connection: socket.socket, ticket: bytes) -> socket.socket:
+    """Begin a connection with a ticket, and return the socket to go on with; raises OSError."""
+    with connection:
+        await asyncio.get_running_loop().sock_sendall(connection, TICKET_PREFIX + ticket)
+        return connection.dup()
 
 
 def reserve_port() -> socket.socket:
