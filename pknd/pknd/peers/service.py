@@ -28,6 +28,7 @@ from pknd.peers.dialer import Dialer
 from pknd.peers.known_devices import NeighbourCandidates
 from pknd.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.people.service import People
+from pknd.store.device_names import device_names
 from pknd.store.peers import PeerRow, left, met, peers
 from pknd.store.people import devices_of
 from pknd.store.records import items_by_author
@@ -102,7 +103,12 @@ class PeerDirectory:
                 link = await self._network.dial(host, port, expected=device)
         except ChannelError as error:
             code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
-            raise DomainError(code, f"{request.address}: {error.reason}") from error
+            hint = (
+                ""
+                if error.code is not CloseCode.SELF
+                else Notice("a copy of your home needs a key of its own", NextStep(Step.JOIN_DEVICE))
+            )
+            raise DomainError(code, f"{request.address}: {error.reason}", hint) from error
         except (OSError, TimeoutError) as error:
             raise DomainError(
                 ErrorCode.UNREACHABLE,
@@ -202,11 +208,14 @@ class PeerDirectory:
         counts = items_by_author(db)
         rows = {row.device: row for row in peers(db)}
         links = self._network.links
+        names = device_names(db)
         found = []
         for device in {**rows, **links}:
             link, row = links.get(device), rows.get(device)
             author = link.peer.author if link is not None else row.author if row is not None else None
             peer = self._shape(device, author, link, row, view, counts)
+            if author == view.me:
+                peer = replace(peer, petname=names.get(device))
             found.append(replace(peer, fetching=fetching_of(progress.get(device, Progress()))))
         return tuple(
             sorted(found, key=lambda p: (p.state is not PeerState.ONLINE, p.distance or 9, p.device))
