@@ -6,14 +6,16 @@ import random
 from collections.abc import Callable
 from dataclasses import replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.rows import ConnectionRoot, root_of
 from pkn_protocol.reconciliation.sums import HOUR_MS, comparison_instant
+from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowName, RowsQuery, RowsRead
-from pkn_protocol.sync.kept_root import KeptRoot, roots_read
+from pkn_protocol.sync.kept_root import MOST_LATE_CHANGES, KeptRoot, roots_read
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import NOW, MemoryStore, author_id, entry_of, make_block, row_of
 
@@ -57,6 +59,16 @@ class Owner:
             blocks.append(make_block(author, time, number=self.number, standing=standing, expires=expires))
         _, changes = self.store.put([one for b in blocks if (one := entry_of(b))], self.now)
         self.kept.change(changes, self.store.version)
+
+    def put(self, block: bytes) -> None:
+        entry = entry_of(block)
+        assert entry is not None
+        self.kept.change(self.store.put([entry], self.now)[1], self.store.version)
+
+    def read(self) -> None:
+        while self.kept.at(comparison_instant(self.now)) is None:
+            query = self.asked()
+            self.take(query, self.store.rows(query))
 
     def remove(self) -> None:
         ids = sorted(self.store.entries)
@@ -165,3 +177,34 @@ def test_an_answer_to_an_old_question_is_passed_over() -> None:
     owner.kept.forget()
     assert owner.take(query, answer) is None
     assert owner.kept.at(comparison_instant(NOW)) is None
+
+
+def test_a_circle_that_is_not_compared_leaves_the_root_alone() -> None:
+    owner = Owner(random.Random(1), floors=False)
+    owner.read()
+    owner.put(make_block(AUTHORS[0], NOW, scope=EpochKey(bytes(32)).tag))
+    assert owner.check()
+
+
+def test_a_change_that_an_answer_includes_needs_no_second_reading() -> None:
+    owner = Owner(random.Random(1), floors=True)
+    owner.put(make_block(AUTHORS[1], NOW, number=1))
+    owner.read()
+    owner.put(make_block(AUTHORS[1], NOW, number=2))
+    query = owner.asked()
+    owner.put(make_block(AUTHORS[1], NOW, number=3))
+    owner.take(query, owner.store.rows(query))
+    assert owner.check()
+
+
+@pytest.mark.parametrize("count", [MOST_LATE_CHANGES, MOST_LATE_CHANGES + 1])
+def test_changes_during_a_reading_are_kept_up_to_a_limit(count: int) -> None:
+    owner = Owner(random.Random(1), floors=False)
+    query = owner.asked()
+    answer = owner.store.rows(query)
+    unwanted = entry_of(make_block(AUTHORS[3], NOW))
+    assert unwanted is not None
+    _, [change] = owner.store.put([unwanted], NOW)
+    owner.kept.change([change] * count, owner.store.version)
+    owner.take(query, answer)
+    assert owner.check() is (count == MOST_LATE_CHANGES)
