@@ -260,3 +260,14 @@ def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tupl
                 visit.page.goto(home + address)
                 assert visit.page.evaluate("document.documentElement.scrollWidth <= innerWidth"), address
                 assert Axe().run(visit.page).response["violations"] == [], address
+
+
+def test_results_follow_the_typed_words(chromium: Browser, friends: tuple[Node, Node]) -> None:
+    anna, _ = friends
+    anna.publish("# Nightjars\n\nThey hunt at dusk.")
+    with closing(Visit(chromium, anna)) as visit:
+        field, results = visit.page.locator("[data-live]"), visit.page.locator(".found.live")
+        field.press_sequentially("nightjars")
+        results.get_by_role("link", name="Nightjars").wait_for()
+        field.fill("")
+        results.wait_for(state="hidden")
