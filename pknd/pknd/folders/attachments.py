@@ -31,7 +31,8 @@ def shown_by_waiting(attachments: Iterable[str], notes: Iterable[str]) -> set[st
 def _may_name(text: bytes, path: str) -> bool:
     stem = os.fsencode(Path(path).stem.lower())
     longest = max(_PLAIN.findall(stem), key=len, default=b"")
-    return longest in text or b"\0" in text
+    # A note is empty for a moment while an editor saves it.
+    return not text or longest in text or b"\0" in text
 
 
 def _text(path: str) -> bytes:

@@ -85,7 +85,9 @@ class Follower:
             while True:
                 await self._turn()
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(self._wake.wait(), self._next() - self._env.monotonic())
+                    # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.
+                    async with asyncio.timeout(self._next() - self._env.monotonic()):
+                        await self._wake.wait()
                     self._is_dirty = True
                     self._noticed = self._noticed or self._env.monotonic()
                 self._wake.clear()
@@ -155,6 +157,8 @@ class Follower:
     async def _publish(self, rested: Mapping[str, Sighting], now: float) -> None:
         """Import files that have rested, each as one version."""
         paths = await self._ready(rested, now)
+        if not paths:
+            return
         stamps = {path: self._scan.stamps[path] for path in paths}
         chosen = Chosen(
             [self._scan.changed[path] for path in paths if rested[path].size],

@@ -22,7 +22,7 @@ class Sighting:
 
 @dataclass(slots=True)
 class _Waiting:
-    """File that has not been published yet. Times in seconds; it does not go out before `held`."""
+    """File that has not been published yet. Times in seconds; it causes no scan before `held`."""
 
     sighting: Sighting
     first: float
@@ -67,7 +67,7 @@ class Resting:
             waiting.sighting = sighting
 
     def rested(self, now: float) -> dict[str, Sighting]:
-        """Return the files that can go out at `now`."""
+        """Return the files that have rested at `now`. Held ones too: their note may be among them."""
         return {path: one.sighting for path, one in self._files.items() if self._due(one) <= now}
 
     def take(self, path: str) -> None:
@@ -81,7 +81,7 @@ class Resting:
     @property
     def next(self) -> float | None:
         """The time at which the next file will have rested."""
-        return min(map(self._due, self._files.values()), default=None)
+        return min((max(one.held, self._due(one)) for one in self._files.values()), default=None)
 
     def _due(self, one: _Waiting) -> float:
-        return max(one.held, min(one.last + self._rest, one.first + MOST_RESTS * self._rest))
+        return min(one.last + self._rest, one.first + MOST_RESTS * self._rest)

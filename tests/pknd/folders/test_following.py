@@ -70,6 +70,12 @@ class Garden:
         write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
         title = (self.folder / "last.md").read_text()[2:].strip()
         await until_so("the last file", partial(self.has, title), True)
+
+        async def waiting() -> int:
+            return (await self.state()).waiting
+
+        # A file that changed while it waited may go out a moment after a newer one.
+        await until_so("the files before it", waiting, 0)
         (self.folder / "last.md").unlink()
 
 
