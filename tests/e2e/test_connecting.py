@@ -65,7 +65,7 @@ def test_whoever_is_not_the_one_who_was_meant_is_refused_in_one_line(tmp_path: P
             done = ben.run("connect", ann.address, wrong)
             assert (done.returncode, done.stdout) == (1, ""), done
             assert done.stderr.count("\n") == 1 and done.stderr.startswith("pkn: "), done.stderr
-            wait_for("nobody to be connected", lambda: ann.online() == ben.online() == 0)
+            assert found(ann) == found(ben) == []
         for right in (ann.id.removeprefix("did:key:"), ann.pkn("id")["device"]):
             assert ben.run("connect", ann.address, right).returncode == 0
             assert ben.online() == 1

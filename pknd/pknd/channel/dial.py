@@ -19,7 +19,7 @@ from aiohttp.client_proto import ResponseHandler
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
-from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd import log
 from pknd.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.channel.greeting import greet_server, refuse
@@ -128,6 +128,7 @@ class DialClient:
         known: Callable[[DeviceId], Awaitable[bytes | None]],
         check: Callable[[PeerAuthenticated], None],
         over: socket.socket | None = None,
+        person: AuthorId | None = None,
     ) -> Dialled:
         """Connect and authenticate; `known` gives the `device` record of a device if it is held, and is not
         waited for: what it has not given when the proof is made, the listener sends. `check` may refuse the
@@ -150,6 +151,7 @@ class DialClient:
                     certificate=sha256(certificate).digest(),
                     certificate_key=key,
                     expected=expected,
+                    person=person,
                     known=held,
                 )
                 peer = await greet_server(frames, handshake)

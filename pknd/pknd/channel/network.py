@@ -184,13 +184,15 @@ class Network:
             await running.dialling.close()
             await running.bulk.close()
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None = None) -> Link:
+    async def dial(
+        self, host: str, port: int, *, expected: DeviceId | None = None, person: AuthorId | None = None
+    ) -> Link:
         """Connect to a device and authenticate it. Return the present connection if there is one.
 
         Raises:
             ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
         """
-        return await self._dial(host, port, expected, DIALLED, None)
+        return await self._dial(host, port, expected, DIALLED, None, person)
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Link:
         """Do as `dial` over a connected socket, which belongs to the network from now on."""
@@ -204,7 +206,13 @@ class Network:
         await self._listener.adopt(connection, route)
 
     async def _dial(
-        self, host: str, port: int, expected: DeviceId | None, route: Route, over: socket.socket | None
+        self,
+        host: str,
+        port: int,
+        expected: DeviceId | None,
+        route: Route,
+        over: socket.socket | None,
+        person: AuthorId | None = None,
     ) -> Link:
         if self._running is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
@@ -215,6 +223,7 @@ class Network:
             local=self._local,
             token=token,
             expected=expected,
+            person=person,
             known=self._handlers.device_block,
             check=partial(self._check_welcome, route),
             over=None if over is None else over.dup(),

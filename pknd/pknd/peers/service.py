@@ -100,7 +100,7 @@ class PeerDirectory:
         device, author = await self._expected(request.id)
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                link = await self._network.dial(host, port, expected=device)
+                link = await self._network.dial(host, port, expected=device, person=author)
         except ChannelError as error:
             code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
             hint = (
@@ -115,11 +115,6 @@ class PeerDirectory:
                 f"there is no answer from {host}:{port}",
                 "check the address, that pknd runs there, and that its firewall allows this port",
             ) from error
-        if author is not None and link.peer.author != author:
-            await link.close(CloseCode.GOING_AWAY, "another person was meant")
-            raise DomainError(
-                ErrorCode.NOT_THIS_HOST, f"the device at {host}:{port} belongs to another person"
-            )
         await self.reached(link, (host, port))
         return await self.peer(link.peer.device.hex())
 

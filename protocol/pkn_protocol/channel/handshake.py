@@ -80,7 +80,7 @@ class PeerAuthenticated:
 class ClientHandshake:
     """The dialling side. `certificate` (SHA-256) and `certificate_key` are what TLS showed; `expected` the
     device that was meant; `token` opens this side's blocks; `known` gives the `device` record of that key, if
-    it is held here: it is asked once, when the proof is made."""
+    it is held here: it is asked once, when the proof is made. `person` is the author who was meant."""
 
     def __init__(
         self,
@@ -91,12 +91,14 @@ class ClientHandshake:
         certificate: bytes,
         certificate_key: bytes,
         expected: DeviceId | None = None,
+        person: AuthorId | None = None,
         known: Callable[[], bytes | None] = lambda: None,
     ) -> None:
         if expected is not None and certificate_key != expected:
             raise ChannelError(CloseCode.WRONG_DEVICE, "another device answers at this address")
         self._local = local
         self._token = token
+        self._person = person
         self._known = known
         self._certificate = certificate
         self._certificate_key = certificate_key
@@ -128,6 +130,9 @@ class ClientHandshake:
     def _on_hello(self, hello: Hello) -> Message:
         if hello.device != self._certificate_key or hello.certificate != self._certificate:
             raise ChannelError(CloseCode.WRONG_DEVICE, "the hello is of another device than the certificate")
+        # Before the proof: after it the other side would remember this device, and dial it.
+        if self._person not in (None, hello.author):
+            raise ChannelError(CloseCode.WRONG_DEVICE, "the device there belongs to another person")
         self._version = _common_version(self._hello, hello)
         _check_peer_keys(self._hello, hello)
         self._server = hello
