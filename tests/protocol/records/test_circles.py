@@ -21,7 +21,7 @@ from pkn_protocol.records.circles import (
 from pkn_protocol.records.codec import verify_record
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import DeviceId
-from pkn_protocol.records.model import Item, Record, Sealed
+from pkn_protocol.records.model import Grant, Item, Record, Sealed
 from pkn_protocol.records.signing import Ed25519Key
 from tests.vectors.generate import DEVICE, MEMBER, signed
 
@@ -98,3 +98,21 @@ def test_a_proof_holds_for_one_connection_and_one_direction(transcript: bytes, o
     assert proof != membership_proof(EPOCH, transcript, b"server")
     assert proof != membership_proof(OTHER, transcript, b"client")
     assert (proof == membership_proof(EPOCH, other, b"client")) == (other == transcript)
+
+
+def test_a_grant_whose_box_holds_another_key_than_it_names_is_refused() -> None:
+    body = granted([MEMBER]).body
+    assert isinstance(body, Grant)
+    for wrong in (replace(body, tag=OTHER.tag), replace(body, epoch=OTHER.epoch_id)):
+        with pytest.raises(CannotOpen):
+            open_grant(signed("grant", wrong), MEMBER)
+
+
+def test_no_grant_is_made_with_too_few_random_bytes_to_pad_it() -> None:
+    with pytest.raises(ValueError, match="random bytes"):
+        grant_bodies(EPOCH, members=[DeviceId(MEMBER.public)], earlier=[], seeds=bytes(32), nonce=NONCE)
+
+
+def test_a_record_that_is_not_sealed_does_not_open() -> None:
+    with pytest.raises(CannotOpen):
+        open_sealed(inner(), EPOCH)

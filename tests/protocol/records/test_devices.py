@@ -17,7 +17,7 @@ from pkn_protocol.records.cbor import BadEncoding, decode
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.membership import MOST_MEMBERS, Membership, merged_members, read_membership
+from pkn_protocol.records.membership import MOST_MEMBERS, Membership, mark, merged_members, read_membership
 from pkn_protocol.records.settings import OwnSetting, own_setting, sign_setting
 from pkn_protocol.records.signing import Ed25519Key
 
@@ -89,3 +89,20 @@ def test_a_departure_that_no_longer_fits_does_not_bring_a_member_back() -> None:
     for number in range(1, len(PEOPLE)):
         last = last.changed([PEOPLE[number - 1]], [PEOPLE[number]], number + 1)
     assert merged_members([({PEOPLE[0]: 0}, first), ({PEOPLE[-1]: 0}, last)]) == ({PEOPLE[-1]: 0}, last)
+
+
+def test_a_setting_that_comes_again_is_no_change() -> None:
+    setting = sign_setting("config/lang", b"de", author=ME, device_key=DEVICE, time=1, after=None)
+    assert not setting.follows(setting)
+
+
+def test_a_change_of_members_keeps_the_times_of_those_who_stay() -> None:
+    ann, ben, cat = PEOPLE[:3]
+    changed = Membership().changed([], [ann, ben], 1).changed([ann, ben], [ann, cat], 2)
+    assert changed == Membership({ann: 1, cat: 2}, {mark(ben): 2})
+
+
+@pytest.mark.parametrize(("left", "stays"), [(4, True), (5, False)])
+def test_who_joins_and_leaves_at_the_same_instant_is_out(left: int, stays: bool) -> None:
+    rosters = [({}, Membership(left={mark(ME): left})), ({ME: 0}, Membership({ME: 5}))]
+    assert (ME in merged_members(rosters)[0]) is stays

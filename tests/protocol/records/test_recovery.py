@@ -17,11 +17,14 @@ from pkn_protocol.records.limits import NAME_BYTES, RECORD_BYTES, TIME_MOST
 from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.recovery import (
     MOST_PARTS,
+    DatedState,
     KnownEpoch,
     KnownPerson,
     SelfState,
+    merged_people,
     open_recovery,
     recovery_records,
+    unknown_to,
 )
 from tests.vectors.generate import AUTHOR, DEVICE, ME, MEMBER, TIME
 
@@ -113,3 +116,55 @@ def test_a_changed_box_opens_for_nobody(at: int, change: int) -> None:
     fields["box"] = box[:at] + bytes((box[at] ^ change,)) + box[at + 1 :]
     changed = sign_record(author=ME, key=DEVICE, time=TIME, kind="recovery", body=Unknown(), extra=fields)
     assert open_recovery(changed, AUTHOR) is None
+
+
+def ada(trust: str = "trusted", since: int = 5, petname: str | None = "Ada") -> KnownPerson:
+    return KnownPerson(AuthorId(MEMBER.public), trust, petname, since)
+
+
+@pytest.mark.parametrize(("since", "counts"), [(4, "trusted"), (5, "blocked"), (6, "blocked")])
+def test_the_later_opinion_counts_and_in_a_tie_that_of_the_later_state(since: int, counts: str) -> None:
+    states = [DatedState(10, (ada(),), True), DatedState(11, (ada("blocked", since),), True)]
+    for order in (states, states[::-1]):
+        assert [one.trust for one in merged_people(order)] == [counts]
+
+
+@pytest.mark.parametrize(
+    ("trust", "time", "whole", "stays"),
+    [
+        ("trusted", 4, True, True),
+        ("trusted", 5, True, False),
+        ("trusted", 5, False, False),
+        ("blocked", 5, True, False),
+        ("blocked", 5, False, True),
+    ],
+)
+def test_a_later_state_ends_an_opinion_that_it_lacks(trust: str, time: int, whole: bool, stays: bool) -> None:
+    states = [DatedState(5, (ada(trust),), True), DatedState(time, (), whole)]
+    assert merged_people(states) == ([ada(trust)] if stays else [])
+
+
+@pytest.mark.parametrize(
+    ("held", "said", "whole", "is_unknown"),
+    [
+        (ada(), (ada(),), True, False),
+        (ada(since=6), (ada(),), True, True),
+        (ada(), (), True, True),
+        (ada(), (), False, False),
+        (ada(petname=None), (), True, False),
+        (ada(), (KnownPerson(ME, "trusted", "ADA", 7),), True, False),
+        (ada("blocked", petname=None), (), False, True),
+    ],
+)
+def test_opinions_that_a_copy_of_the_home_cannot_have_known(
+    held: KnownPerson, said: tuple[KnownPerson, ...], whole: bool, is_unknown: bool
+) -> None:
+    assert unknown_to([held], [DatedState(10, said, whole)]) == ({held.author} if is_unknown else set())
+
+
+def test_the_same_fields_in_a_record_of_another_kind_are_no_state() -> None:
+    [record] = written(friends(1))
+    other = sign_record(
+        author=ME, key=DEVICE, time=TIME, kind="novelty", body=Unknown(), extra=dict(record.extra)
+    )
+    assert open_recovery(other, AUTHOR) is None

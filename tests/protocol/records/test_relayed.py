@@ -67,7 +67,7 @@ def test_a_circle_can_be_named_after_its_only_member() -> None:
 
 
 @pytest.mark.parametrize(
-    ("named", "expected"), [("reading", "reading"), (5, None), ("", None), ("x" * 65, None)]
+    ("named", "expected"), [("x", "x"), ("x" * 64, "x" * 64), (5, None), ("", None), ("x" * 65, None)]
 )
 def test_a_grant_says_of_which_circle_it_is_or_is_taken_for_trusted_people(
     named: Any, expected: str | None
@@ -77,3 +77,13 @@ def test_a_grant_says_of_which_circle_it_is_or_is_taken_for_trusted_people(
     )
     assert circle_granted(decode_record(record.block)) == expected
     assert circle_granted(granted([MEMBER])) is None
+
+
+@pytest.mark.parametrize(("kind", "more"), [("novelty", {}), (KIND, {"!if": 1})])
+def test_a_remark_in_a_record_that_is_not_understood_has_no_effect(kind: str, more: dict[str, int]) -> None:
+    _, good = with_effect()[0]
+    record = sign_record(
+        author=good.author, key=DEVICE, time=TIME, kind=kind, body=Unknown(), audience="trusted", item=ITEM,
+        extra={**good.extra, **more},
+    )  # fmt: skip
+    assert open_relayed(record) is None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import permutations
 
 import pytest
@@ -12,8 +13,8 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.membership import Membership
-from pkn_protocol.records.model import Grant, Record
+from pkn_protocol.records.membership import Membership, mark
+from pkn_protocol.records.model import Grant, Record, Unknown
 from pkn_protocol.records.rosters import (
     MOST_MEMBERS,
     ROSTER_FIELD,
@@ -123,3 +124,37 @@ def test_the_largest_roster_fits_into_a_grant() -> None:
     replaces = tuple(Cid(b"\x01\x71\x12\x20" + bytes((n,)) * 32) for n in range(16))
     extra: dict[str, Value] = {ROSTER_FIELD: roster}
     sign_record(author=OWNER, key=DEVICE, time=2**47, kind="grant", body=body, replaces=replaces, extra=extra)
+
+
+@pytest.mark.parametrize("times", [Membership(), Membership({ANN: 5}), Membership(left={mark(BEN): 6})])
+def test_members_read_when_people_joined_and_left(times: Membership) -> None:
+    box = seal_roster("garden", 0, {ANN: 0}, owner=OWNER, epoch=FIRST, nonce=b"n" * 24, membership=times)
+    roster = open_roster(grant(FIRST, box), FIRST)
+    assert roster is not None
+    assert roster.membership == times
+
+
+def test_a_circle_is_forked_when_its_last_roster_misses_a_change() -> None:
+    first, second = (
+        Roster(OWNER, "garden", 0, {one: 0}, FIRST.tag, time, Cid(bytes(36)), Membership({one: time}))
+        for time, one in ((1, ANN), (2, BEN))
+    )
+    [alone], [both] = named_circles([second]).values(), named_circles([first, second]).values()
+    assert (set(alone.members), alone.is_forked) == ({BEN}, False)
+    assert (set(both.members), both.is_forked) == ({ANN, BEN}, True)
+
+
+@pytest.mark.parametrize(
+    ("name", "number", "count"), [("a/b", 0, 0), ("a", 65536, 0), ("a", 0, MOST_MEMBERS + 1)]
+)
+def test_a_roster_that_nobody_could_read_is_not_written(name: str, number: int, count: int) -> None:
+    members = {AuthorId(bytes((n,)) * 32): 0 for n in range(count)}
+    with pytest.raises(ValueError, match="cannot be written"):
+        seal_roster(name, number, members, owner=OWNER, epoch=FIRST, nonce=b"n" * 24)
+
+
+def test_a_roster_counts_only_in_a_grant_of_its_epoch() -> None:
+    box = sealed(FIRST, 0, {})
+    good = grant(FIRST, box)
+    for record in (grant(SECOND, box), replace(good, extra={}), replace(good, body=Unknown())):
+        assert open_roster(record, FIRST) is None

@@ -9,7 +9,9 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.reconciliation.compare import LackingRow
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, dag_cbor_cid, short_id
 from pkn_protocol.sync import arrivals
+from pkn_protocol.sync.allowance import Allowance
 from pkn_protocol.sync.arrivals import Arrivals, Orphans
+from pkn_protocol.sync.facts import Horizon
 from pkn_protocol.sync.fetch_queue import (
     ASKED_MS,
     CLAIM_MS,
@@ -212,3 +214,16 @@ def test_records_of_unknown_devices_are_kept_up_to_a_number_and_named_up_to_anot
     assert waiting.give_up() == tuple(map(dag_cbor_cid, blocks[:-1]))
     assert not waiting.waits and not waiting.add(blocks[:1])
     assert waiting.try_again() == tuple(blocks[: arrivals.MOST_ORPHANS])
+
+
+def test_records_may_be_gone_of_authors_whose_floor_has_moved() -> None:
+    before = Horizon(ANN, {}, floors={ANN: (NOW, cid(1)), BEN: (NOW, cid(1))})
+    after = Horizon(ANN, {}, floors={ANN: (NOW, cid(1)), BEN: (NOW + 1, cid(1))})
+    assert after.less_kept_than(before) == {BEN}
+
+
+def test_a_clock_set_back_by_one_interval_gives_no_new_burst() -> None:
+    allowance = Allowance(1, 100)
+    allowance.take(NOW)
+    assert allowance.earliest(NOW - 100) == NOW + 100
+    assert allowance.earliest(NOW - 101) == NOW - 101

@@ -61,3 +61,21 @@ def test_members_are_wanted_only_from_members_of_an_open_circle(is_open: bool, i
     shared = Shared(horizon, {SHARED.tag: Circle(SHARED, ANN, frozenset({BEN, CAT}), is_open)})
     assert (CAT in shared.wanted_from(BEN)) is is_open
     assert CAT not in shared.wanted_from(eve)
+
+
+def test_a_circle_that_opens_during_a_connection_is_compared_as_open() -> None:
+    ann, ben = meeting(BEN, outbound=True), meeting(ANN, outbound=False)
+    for is_open in (False, True):
+        circles = {SHARED.tag: Circle(SHARED, ANN, frozenset({BEN}), is_open)}
+        shown = ben.proofs(circles)
+        assert shown is not None
+        ann.shown(shown)
+        assert ann.verify(circles)
+        assert ann.query(0).scopes_of(ANN) == (b"", SHARED.tag)
+        assert (SHARED.tag in ann.query(0).scopes_of(BEN)) is is_open
+
+
+def test_a_stranger_who_comes_after_a_friend_is_not_told_the_horizon() -> None:
+    shared = Shared(Horizon(ANN, {ANN: 0, BEN: 1}), {})
+    assert shared.wanted_from(BEN).keys() == {ANN, BEN}
+    assert shared.wanted_from(CAT).keys() == {ANN, CAT}

@@ -3,21 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
+from pkn_protocol.channel.handshake import SERVER
+from pkn_protocol.gossip.spreading import TreeSpreading
+from pkn_protocol.records.circles import EpochKey, membership_proof
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid, short_id
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.deadlines import Deadlines
 from pkn_protocol.sync.download import MOST_UNSTORED
-from pkn_protocol.sync.facts import ConnectionId, Horizon, Meeting, Progress, RecordFacts, RowsRead, Stored
+from pkn_protocol.sync.facts import (
+    Circle,
+    ConnectionId,
+    Horizon,
+    Meeting,
+    Progress,
+    RecordFacts,
+    RowsRead,
+    Stored,
+)
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.session import MOST_ASKED
-from pkn_protocol.sync.spreading import How, Spread
+from pkn_protocol.sync.spreading import How, Neighbours, Spread, Spreading
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.flooding import Flooding
+from tests.protocol.sync.world import Node, World
 
 NOW = 1_790_000_000_000
 ME, BEN, EVE = (AuthorId(name * 32) for name in (b"a", b"b", b"e"))
@@ -33,6 +47,9 @@ class Noting(Flooding):
         self.joins: list[ConnectionId] = []
         self.is_settled: list[Cid] = []
         self.is_fresh: list[tuple[Cid, How]] = []
+
+    def attach(self, neighbours: Neighbours) -> None:
+        self.neighbours = neighbours
 
     def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
         self.joins.append(conn)
@@ -52,9 +69,9 @@ class Noting(Flooding):
 class Owner:
     """A node with one connection to Ben, whose messages are made by hand. Effects are kept by type."""
 
-    def __init__(self, *, outbound: bool = True) -> None:
+    def __init__(self, *, outbound: bool = True, spreading: Spreading | None = None) -> None:
         self.spreading = Noting()
-        self.node = SyncNode(Horizon(ME, {ME: 0, BEN: 1}), {}, spreading=self.spreading)
+        self.node = SyncNode(Horizon(ME, {ME: 0, BEN: 1}), {}, spreading=spreading or self.spreading)
         self.effects: list[e.Effect] = []
         meeting = Meeting(DeviceId(b"d" * 32), BEN, outbound, b"t" * 32, PAIR, BLOCK)
         self.do(self.node.connected(1, meeting, NOW))
@@ -232,3 +249,73 @@ def test_the_soonest_deadline_is_found_among_replaced_ones() -> None:
     deadlines.set(1, None)
     assert deadlines.take_due(100) == [2]
     assert deadlines.soonest() is None
+
+
+def test_what_a_lost_peer_was_asked_for_is_fetched_from_the_next_at_once() -> None:
+    world = World()
+    ann, ben = Node(world, "ann"), Node(world, "ben")
+    note = ben.publish()
+    world.lose = lambda message: isinstance(message, m.Records)
+    connection, _ = world.connect(ann, ben)
+    world.run(1000)
+    assert ann.machine.progress().known
+    world.cut(connection)
+    world.lose = lambda message: False
+    world.connect(ann, ben)
+    assert world.run(1000, until=lambda: note in ann.store.entries)
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+def test_records_of_strangers_are_passed_on_in_an_open_circle(is_open: bool) -> None:
+    owner, key = Owner(), EpochKey(bytes(32))
+    owner.meet()
+    owner.do(owner.node.circles_changed({key.tag: Circle(key, BEN, open=is_open)}, NOW))
+    owner.push(b"1")
+    [batch] = owner.take(e.StoreBatch)
+    owner.answer(batch, Stored((replace(facts(b"1", EVE), scope=key.tag),)))
+    assert bool(owner.spreading.is_fresh) is is_open
+
+
+@pytest.mark.parametrize(("proven", "grants"), [(0, 0), (1, 1), (2, 0)])
+def test_a_member_who_proves_only_some_epochs_is_given_grants(proven: int, grants: int) -> None:
+    owner, keys = Owner(), [EpochKey(b"1" * 32), EpochKey(b"2" * 32)]
+    owner.do(owner.node.circles_changed({key.tag: Circle(key, ME, open=True) for key in keys}, NOW))
+    owner.hear(m.Circles(tuple(membership_proof(key, b"t" * 32, SERVER) for key in keys[:proven])))
+    assert len(owner.take(e.ReadGrants)) == grants
+
+
+def test_only_the_last_reply_ends_a_request_and_names_what_is_missing() -> None:
+    owner, missing = Owner(), (dag_cbor_cid(b"gone"),)
+    owner.do(owner.node.requested(1, 7, m.Fetch(missing), NOW))
+    [read] = owner.take(e.ReadRecords)
+    owner.answer(read, e.RecordsRead([b"x"] * (m.MOST_FETCHED + 1), missing))
+    replies = [reply.records for reply in owner.take(e.Reply)]
+    assert [(one.more, one.missing) for one in replies] == [(True, ()), (False, missing)]
+
+
+def test_the_broadcast_learns_what_a_neighbour_wants_until_it_is_gone() -> None:
+    owner = Owner()
+    owner.meet()
+    neighbours = owner.spreading.neighbours
+
+    def known_of(author: AuthorId) -> tuple[bool, bool, AuthorId | None]:
+        may_have = neighbours.may_have(1, facts(b"1", author))
+        return may_have, neighbours.brings(1, author), neighbours.author_of(1, PAIR.hash(author))
+
+    assert known_of(BEN) == (True, True, BEN)
+    assert known_of(EVE) == (False, False, None)
+    owner.do(owner.node.disconnected(1, NOW))
+    assert known_of(BEN) == (False, False, None)
+
+
+def test_an_announced_record_is_asked_for_and_the_wait_for_it_ends_on_time() -> None:
+    owner = Owner(spreading=TreeSpreading(chance=lambda: 0.5))
+    owner.meet()
+    shorts = (short_id(dag_cbor_cid(b"1")),)
+    owner.hear(m.Announce((m.Announced(PAIR.hash(BEN), shorts),)))
+    [look] = owner.take(e.LookUpShorts)
+    owner.answer(look, e.LookedUp(BEN, shorts, ()))
+    assert [one.message.shorts for one in owner.take(e.Send) if isinstance(one.message, m.Graft)] == [shorts]
+    due = owner.take(e.WakeAt)[-1].time
+    owner.do(owner.node.timer(due))
+    assert all(wake.time > due for wake in owner.take(e.WakeAt))

@@ -13,13 +13,17 @@ from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
 from pkn_protocol.sync.agreement import MOST_REFUSED, Agreement
 from pkn_protocol.sync.comparisons import (
+    BURST,
     COMPARE_EVERY_MS,
     LEAST_INTERVAL_MS,
     MOST_AT_DISTANCE_MS,
+    MOST_HELD,
+    ONE_IN_MS,
     PATIENCE_MS,
+    ComparisonMessage,
     Comparisons,
 )
-from pkn_protocol.sync.effects import Compute, ReadRows, Send
+from pkn_protocol.sync.effects import Compute, IdsRead, ReadIds, ReadRows, Send
 from pkn_protocol.sync.facts import Meeting, RowName, RowsRead
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import PairKey
@@ -50,13 +54,15 @@ class Side:
                 match effect:
                     case ReadRows(number=number):
                         self.comparisons.answered(number, RowsRead({}, version=0), now)
+                    case ReadIds(number=number):
+                        self.comparisons.answered(number, IdsRead({}), now)
                     case Compute(number=number):
                         self.comparisons.answered(number, effect.run(), now)
                     case Send(message=message):
                         said.append(message)
         return said
 
-    def hears(self, message: m.Compare | m.Same | m.Stale, now: int) -> list[m.Message]:
+    def hears(self, message: ComparisonMessage, now: int) -> list[m.Message]:
         self.comparisons.receive(message, now)
         return self.said(now)
 
@@ -88,7 +94,7 @@ def test_a_comparison_without_an_answer_is_given_up_when_patience_ends() -> None
     assert side.compares(given_up + COMPARE_EVERY_MS) == 3
 
 
-def test_who_is_in_step_compares_again_after_the_interval_or_when_the_clock_is_set_back() -> None:
+def test_who_is_in_step_compares_again_after_the_interval() -> None:
     side = begun()
     side.hears(m.Same(3), NOW + 1)
     assert side.comparisons.results == []
@@ -173,3 +179,66 @@ def test_eight_times_as_many_refusals_cost_about_eight_times_as_much() -> None:
     few, many = (min(seconds(count) for _ in range(5)) for count in (MOST_REFUSED // 8, MOST_REFUSED))
     # A copy of the set for each refusal makes it 64 times as much and more.
     assert many < 24 * few
+
+
+def test_a_clock_that_is_set_back_makes_a_comparison_due() -> None:
+    side = begun()
+    side.hears(m.Same(1), NOW)
+    assert side.compares(NOW + LEAST_INTERVAL_MS) is None
+    side.said(NOW - 1)
+    assert side.compares(NOW + LEAST_INTERVAL_MS) == 3
+
+
+def test_after_a_burst_the_next_comparison_begins_when_it_is_allowed() -> None:
+    side, now = Side(), NOW
+    # The burst lasts as long as it takes to earn one more.
+    for _ in range(BURST + 1):
+        side.comparisons.set_due()
+        number = side.compares(now)
+        assert number is not None
+        side.hears(m.Same(number), now)
+        now += LEAST_INTERVAL_MS
+    side.comparisons.set_due()
+    assert side.compares(now) is None
+    assert side.comparisons.deadline() == NOW + 2 * ONE_IN_MS
+    assert side.compares(NOW + 2 * ONE_IN_MS) is not None
+
+
+def test_after_a_burst_the_next_comparison_is_answered_when_it_is_allowed() -> None:
+    side = Side()
+    assert all(side.hears(compare(), NOW) for _ in range(BURST))
+    assert side.hears(compare(), NOW) == []
+    assert side.comparisons.deadline() == NOW + ONE_IN_MS
+    assert side.said(NOW + ONE_IN_MS - 1) == []
+    assert side.said(NOW + ONE_IN_MS)
+
+
+def test_a_peer_whose_comparison_waits_for_the_store_is_not_read_from() -> None:
+    comparisons = begun().comparisons
+    comparisons.receive(compare(), NOW)
+    for _ in range(MOST_HELD):
+        assert not comparisons.is_full
+        comparisons.receive(m.MoreRows(2, 1), NOW)
+    assert comparisons.is_full
+
+
+def test_a_message_that_waited_for_the_store_is_answered() -> None:
+    patient, hasty = begun(), begun()
+    expected = patient.hears(compare(), NOW) + patient.hears(m.Groups(2, b"", ()), NOW)
+    hasty.comparisons.receive(compare(), NOW)
+    assert hasty.hears(m.Groups(2, b"", ()), NOW) == expected
+    assert isinstance(expected[-1], m.Lacks)
+
+
+def test_messages_after_the_end_of_a_comparison_are_passed_over() -> None:
+    side = begun()
+    side.comparisons.receive(compare(), NOW)
+    side.comparisons.receive(m.Groups(2, b"", ()), NOW)
+    assert isinstance(side.hears(m.MoreRows(2, 1), NOW)[-1], m.Lacks)
+    assert side.hears(m.MoreRows(2, 1), NOW) == []
+
+
+def test_a_comparison_that_a_newer_one_ended_is_not_answered() -> None:
+    side = begun()
+    side.comparisons.receive(compare(2), NOW)
+    assert side.hears(compare(4), NOW) == begun().hears(compare(4), NOW)
