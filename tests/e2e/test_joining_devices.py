@@ -8,13 +8,14 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pknd.errors import DomainError
 from pknd.store.own_settings import setting_blocks
 from tests.e2e.harness import Node, running, wait_for
-from tests.e2e.inside import Inside
-from tests.e2e.machines import another_machine, befriend, join, until_read, write
+from tests.e2e.inside import Inside, until
+from tests.e2e.machines import another_machine, befriend, join, until_read, until_same_state, write
 
 HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
 
@@ -111,3 +112,15 @@ async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> Non
         await write(bruno, "Behind it")
         await until_read(anna, "Behind it")
         assert anna.env.store.read_now(setting_blocks) == []
+
+
+async def test_a_batch_of_the_own_state_cannot_be_filled_with_tiny_blocks(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running() as a:
+        await join(laptop, desk)
+        async with laptop.running():
+            await until_same_state(desk, laptop)
+            await until("the laptop", lambda: laptop.env.keys.device in a.network.links)
+            with pytest.raises(ChannelError, match="too short"):
+                await a.exchange.receive(a.network.links[laptop.env.keys.device], m.Own((b"xy",), more=True))

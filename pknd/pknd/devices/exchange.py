@@ -29,6 +29,8 @@ from pknd.store.recovery import state_is_back
 
 MOST_STATE_BYTES = 64 * 1024 * 1024
 """Of one batch: the state of a person who knows some 50,000 people."""
+_LEAST_RECORD_BYTES = 128
+"""Two keys and a signature. A batch of tiny blocks would take many times its size in memory."""
 
 
 @dataclass(slots=True)
@@ -112,6 +114,8 @@ class StateExchange:
         if link.peer.author != self._env.keys.author:
             return
         sibling = self._siblings.setdefault(link, _Sibling())
+        if any(len(block) < _LEAST_RECORD_BYTES for block in message.blocks):
+            raise ChannelError(CloseCode.BAD_RECORD, "a block is too short to be a record")
         sibling.batch += message.blocks
         sibling.batch_bytes += sum(map(len, message.blocks))
         if sibling.batch_bytes > MOST_STATE_BYTES:
