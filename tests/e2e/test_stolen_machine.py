@@ -11,14 +11,16 @@ import pytest
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import did_key
 from pknd.errors import DomainError
 from pknd.home import open_home
 from pknd.keys.secrets import recover_keys
 from pknd.people.recovery_writer import is_written
 from pknd.store.circles import epochs
+from pknd.store.records import of_kind
 from pknd.store.recovery import current_recovery_records
 from pknd.store.removed_devices import is_complete
 from tests.e2e.inside import Inside, until, until_so
@@ -173,6 +175,49 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
             assert titles(restored) == {"Shared", "Diary", "Erased"}
             await remove(restored, laptop)
             await until_titles({"Shared", "Erased"}, bruno)
+
+            # A friend who gets the second removal first must not delete what the first one kept.
+            held = restored.env.store.read_now(lambda db: of_kind(db, "retraction", laptop.env.keys.author))
+            parts = [removal_part(one.record) for one in held]
+            first, second = (set(part.remaining) for part in parts if part and part.remaining)
+            assert first < second
+
+
+async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running():
+        await join(laptop, desk)
+    async with laptop.running():
+        await note(laptop, "Thesis", "public")
+        me = laptop.env.keys.author
+        [held] = laptop.env.store.read_now(lambda db: of_kind(db, "note", me))
+    async with desk.running() as a:
+        assert "content" not in str((await remove(desk, laptop, dry_run=True)).warnings)
+        await a.sync.take_packed([held.record.block], me)
+        assert "lacks the content of 1 " in str((await remove(desk, laptop, dry_run=True)).warnings)
+
+
+async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_path: Path) -> None:
+    desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running() as a:
+        async with bruno.running():
+            await befriend(desk, bruno)
+        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        await join(laptop, desk)
+        async with laptop.running() as thief:
+            await until("the circle", lambda: bool(thief.people.view.circles))
+            [garden], lost = a.people.view.circles, desk.now()
+            await until("the theft", lambda: desk.now() > lost)
+            await thief.circles.add("garden", CircleRequest((did_key(MALLORY),)))
+            await until("the intruder", lambda: MALLORY in a.people.view.readers(garden))
+        honest = await note(desk, "Meanwhile", "garden")
+        await remove(desk, laptop, since=lost)
+        await a.items.edit(honest, EditRequest(text="# Again"))
+        async with bruno.running() as b:
+            await dial(b, a)
+            await until_titles({"Again"}, bruno)
 
 
 async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ from pknd.people.service import People
 from pknd.store.circles import circles_not_back, rosters
 from pknd.store.ingest import Status, ingest
 from pknd.store.recovery import forget_states, put_back_state, recovery_progress
-from pknd.store.removed_devices import removed_at
+from pknd.store.removed_devices import remaining_ids, removed_at
 from pknd.store.void_records import delete_void
 from pknd.trust.audiences import audience_label
 from pknd.trust.renewal import renew_circles
@@ -128,8 +128,10 @@ class DeviceRemoval:
         forget_states(db, me, openers, plan.void)
         records = []
         if before is None or plan.remaining:
+            # A peer may get this removal before an earlier one, and deletes what it does not list.
+            listed = plan.remaining | remaining_ids(db, me, device)
             # The time tells the parts of one removal from those of another.
-            records = removal_records(key, device, plan.remaining, time=max(now, (before or 0) + 1))
+            records = removal_records(key, device, listed, time=max(now, (before or 0) + 1))
         for record in records:
             if (outcome := ingest(db, record, now=now)).status is not Status.ADDED:
                 raise DomainError(
@@ -162,5 +164,7 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
         yield "only dates decide here, and a thief can date records back: look through what stays"
     elif plan.late:
         yield f"{plan.late} dated before the loss arrived after it; --by-date keeps them"
+    if plan.without_content:
+        yield f"this machine lacks the content of {plan.without_content} of its items: fetch it first"
     if recovered:
         yield "friends delete what it wrote and this machine lacks: check that all your circles are back"

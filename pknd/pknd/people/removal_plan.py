@@ -58,7 +58,7 @@ class Tally:
 @dataclass(slots=True)
 class RemovalPlan:
     """`remaining`: the ids to list, without those of earlier removals. `late`: how many of the `deleted` are
-    dated before the loss."""
+    dated before the loss. `without_content`: how many current items among the `kept` lack theirs here."""
 
     cutoff: Cutoff
     remaining: set[Cid] = field(default_factory=set)
@@ -66,6 +66,7 @@ class RemovalPlan:
     kept: Tally = field(default_factory=Tally)
     deleted: Tally = field(default_factory=Tally)
     late: int = 0
+    without_content: int = 0
 
 
 def cutoff_of(request: RemoveDeviceRequest, *, added: int) -> Cutoff:
@@ -79,6 +80,11 @@ def cutoff_of(request: RemoveDeviceRequest, *, added: int) -> Cutoff:
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
     """Sort the held records of a device into those that stay valid and those that do not."""
     plan, listed = RemovalPlan(cutoff), remaining_ids(db, keys.author, device)
+    lacking = set(
+        db.execute(
+            "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
+        )
+    )
     rows = db.execute(
         "SELECT rowid, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid AND +kind = 'sealed')"
         " FROM record WHERE author = ? ORDER BY received, time",
@@ -92,6 +98,7 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
             continue
         if record.id in listed or seal in listed or cutoff.keeps(record.time, received):
             plan.kept.add(record, received)
+            plan.without_content += (rowid,) in lacking
             # The sealed record stands for an item in it. A remark may be passed on without its seal.
             if seal is None or not record.is_item:
                 plan.remaining.add(record.id)
