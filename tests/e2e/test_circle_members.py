@@ -160,3 +160,26 @@ async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_pat
         await note(anna, "For one", "Public")
         [item] = (await a.items.listed(ListFilter())).items
         assert item.audience.startswith("did:key:")
+
+
+async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+
+    def saying(audience: str, title: str) -> str:
+        return f"---\naudience: {audience}\n---\n# {title}\n"
+
+    async with anna.running() as a, bruno.running() as b:
+        await befriend(anna, bruno)
+        await b.circles.new("family", CircleRequest(("Anna",)))
+        await until("the circle", lambda: bool(a.people.view.circles))
+        for asked in (None, "trusted"):
+            old = await a.items.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
+            assert old.audience == "private"
+            assert "write audience: Bruno/family" in str(old.warnings)
+
+        await a.items.publish(PublishRequest(text=saying("bruno/family", "Named")))
+        sent = await a.items.publish(PublishRequest(text=saying("family", "Asked"), audience="family"))
+        await a.items.edit(sent.id, EditRequest(text=saying("family", "Edited")))
+        await a.circles.join("family")
+        await a.items.publish(PublishRequest(text=saying("family", "Joined")))
+        await until_titles({"Named", "Edited", "Joined"}, bruno)

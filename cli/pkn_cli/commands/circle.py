@@ -139,7 +139,8 @@ def leave(app: App, name: str) -> None:
 def join(app: App, name: str) -> None:
     """Join a circle that you left or were invited to.
 
-    A circle of somebody whom you do not trust waits until you join it.
+    A circle of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
+    another person's circle only after you have joined it.
     """
     _act(app, name, "join")
 

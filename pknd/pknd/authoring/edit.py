@@ -42,8 +42,9 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
         DomainError: a file cannot be captured, or the item cannot become that.
     """
     written = request.path is not None or request.text is not None
-    captured = with_circle(_written(item, request), view) if written else _unchanged(store, held, item)
-    if captured.audience is not None and captured.audience != (held.record.audience or PUBLIC):
+    was = held.record.audience or PUBLIC
+    captured = with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item)
+    if captured.audience not in (None, was):
         raise DomainError(
             ErrorCode.CONFLICT,
             "an edit cannot change the audience of an item",

@@ -93,9 +93,9 @@ def capture_given(request: PublishRequest) -> Given:
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
 
-def _with_circles(given: Given, view: PeopleView) -> Given:
-    alone = None if given.alone is None else with_circle(given.alone, view)
-    return replace(given, captured=with_circle(given.captured, view), alone=alone)
+def _with_circles(given: Given, view: PeopleView, asked: str | None) -> Given:
+    alone = None if given.alone is None else with_circle(given.alone, view, asked)
+    return replace(given, captured=with_circle(given.captured, view, asked), alone=alone)
 
 
 def _copied(captured: Captured) -> Captured:
@@ -117,7 +117,7 @@ def prepare(
 ) -> Unchanged | tuple[ToWrite, Made | None]:
     """Capture, plan, and sign public items; sealed ones may need a key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
-    given = replace(_with_circles(capture_given(request), publisher.people), page=page)
+    given = replace(_with_circles(capture_given(request), publisher.people, request.audience), page=page)
     lang = publisher.default_lang
     planned = store.read_now(
         lambda db: plan(db, store.files, given, request, me=me, default=default, default_lang=lang)

@@ -251,7 +251,7 @@ class Survey:
 
     def _capture(self, path: Path) -> Captured:
         captured = self.unfolded.capture(path)
-        return captured if self.people is None else with_circle(captured, self.people)
+        return captured if self.people is None else with_circle(captured, self.people, self.asked)
 
     def keep(self, number: int, captured: Captured) -> None:
         """Keep a file's content, if there is room for it."""

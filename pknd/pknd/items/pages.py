@@ -95,7 +95,7 @@ class Pages:
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         captured = await asyncio.to_thread(capture_cutting, held, request)
-        captured = with_circle(captured, self._people.view)
+        captured = with_circle(captured, self._people.view, request.audience)
         draft, notes = await store.read(
             lambda db: cutting_draft(db, held, captured, request, me=me, default=default)
         )

@@ -108,7 +108,7 @@ def find_circle(view: PeopleView, typed: str, known: Mapping[str, NamedCircle] |
     if len(found) == 1:
         return found[0]
     if found:
-        names = " or ".join(f"{_owner_name(view, one)}/{one.name}" for one in found)
+        names = " or ".join(full_circle_name(view, one) for one in found)
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} circles match {typed!r}", f"type {names}")
     raise DomainError(ErrorCode.NO_SUCH_CIRCLE, f"no circle matches {typed!r}", NextStep(Step.LIST_CIRCLES))
 
@@ -144,6 +144,11 @@ def circle_label(view: PeopleView, circle: NamedCircle) -> str:
         and _person(view, circle.name) is None
     ):
         return circle.name
+    return full_circle_name(view, circle)
+
+
+def full_circle_name(view: PeopleView, circle: NamedCircle) -> str:
+    """A circle's name behind its owner's."""
     return f"{_owner_name(view, circle)}/{circle.name}"
 
 

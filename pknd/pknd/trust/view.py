@@ -41,6 +41,8 @@ class PeopleView:
     """Circles that the user has left, or was added to by somebody whom they do not trust."""
     removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
     """Devices that their authors have removed."""
+    joined: frozenset[str] = frozenset()
+    """The circles that the user is in by an act of their own."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -124,6 +126,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         circles=mine,
         offered=offered,
         removed=removed_devices(db),
+        joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
     )
 
 
