@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import subprocess
 from functools import cache
 from pathlib import Path
@@ -73,6 +74,11 @@ def _lacks(what: str) -> str | None:
         name = what.removeprefix("collection:")
         return None if is_there(name) else f"{folder_of(name)} is absent (docs/collections.md)"
     raise ValueError(f"a test needs {what!r}, which tests/conftest.py does not know")
+
+
+def pytest_configure() -> None:
+    # A shell's background jobs ignore SIGINT. Commands would inherit that, and tests of Ctrl-C would hang.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
