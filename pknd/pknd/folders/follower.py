@@ -16,7 +16,7 @@ from pknd.capture.files import shown
 from pknd.capture.folder import FoundFile
 from pknd.environment import Environment
 from pknd.errors import DomainError
-from pknd.folders.attachments import is_note, shown_by_waiting
+from pknd.folders.attachments import shown_by_waiting
 from pknd.folders.events import FolderEvents
 from pknd.folders.missing import Missing, find_missing
 from pknd.folders.own_thread import in_own_thread
@@ -160,12 +160,19 @@ class Follower:
         if not paths:
             return
         stamps = {path: self._scan.stamps[path] for path in paths}
+        left: set[str] = set()
+
+        def postponed() -> set[str]:
+            changed = [path for path in paths if not is_still(Path(path), stamps[path])]
+            left.update(changed, shown_by_waiting(paths, changed))
+            return left
+
         chosen = Chosen(
             [self._scan.changed[path] for path in paths if rested[path].size],
             self.folder.usual,
             keeps=True,
             renamed=self.missing.renamed,
-            is_still=lambda path: is_still(path, stamps[str(path)]),
+            postponed=postponed,
         )
         await self._note_empty([path for path in paths if not rested[path].size])
         failed: dict[str, str] = {}
@@ -179,7 +186,9 @@ class Follower:
             else:
                 failed = {one.path: one.error for one in summary.failed}
                 self._note(summary)
-        handled = await in_own_thread(lambda: [path for path in paths if is_still(Path(path), stamps[path])])
+        handled = await in_own_thread(
+            lambda: [path for path in paths if path not in left and is_still(Path(path), stamps[path])]
+        )
         for path in handled:
             self._resting.take(path)
             if (error_text := failed.get(shown(Path(path)))) is not None:
@@ -193,14 +202,10 @@ class Follower:
 
     async def _ready(self, rested: Mapping[str, Sighting], now: float) -> list[str]:
         """Select the files that can go out now. An attachment waits for a note that may show it."""
-        notes = [path for path in self._resting.files if path not in rested and is_note(path)]
-        if notes:
-            others = [path for path in rested if not is_note(path)]
-            held = await in_own_thread(partial(shown_by_waiting, others, notes))
-            for path in held:
-                self._resting.hold(path, now + self.folder.rest)
-        else:
-            held = set()
+        waiting = [path for path in self._resting.files if path not in rested]
+        held = await in_own_thread(partial(shown_by_waiting, rested, waiting))
+        for path in held:
+            self._resting.hold(path, now + self.folder.rest)
         return [path for path in rested if path not in held and path in self._scan.changed]
 
     async def _import(self, request: ImportRequest, chosen: Chosen) -> ImportSummary:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -22,15 +22,15 @@ class Chosen:
     """Files of a followed folder that a walk found before; an import takes these and walks no more.
 
     A file gets the audience `usual` if nothing states another one. `keeps`: an item keeps its audience unless
-    the file states one, whatever the request asks for. `renamed` has the earlier paths of files. A file is
-    left for the next time unless `is_still` what it was.
+    the file states one, whatever the request asks for. `renamed` has the earlier paths of files. When all
+    are read, `postponed` names those that are left for the next time.
     """
 
     found: Sequence[FoundFile]
     usual: str
     keeps: bool = False
     renamed: Mapping[Path, Path] = field(default_factory=dict)
-    is_still: Callable[[Path], bool] = lambda _: True
+    postponed: Callable[[], Container[str]] = frozenset
 
 
 def walk_of(request: ImportRequest) -> Iterator[FoundFile]:

@@ -352,8 +352,9 @@ class Importer:
 
 
 def _leave_changed(survey: Survey, chosen: Chosen) -> None:
+    postponed = chosen.postponed()
     for number, one in list(survey.files.items()):
-        if not chosen.is_still(one.file.path):
+        if str(one.file.path) in postponed:
             survey.leave(number)
 
 

@@ -142,7 +142,7 @@ class Survey:
         return None if before is None or before in self._taken else self.published.get(before)
 
     def leave(self, number: int) -> None:
-        """Leave out a file that has changed since it was chosen."""
+        """Leave a file for a later import."""
         one = self.files.pop(number)
         self._hrefs.pop(number, None)
         if (kept := self._kept.pop(number, None)) is not None:

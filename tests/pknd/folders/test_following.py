@@ -5,21 +5,27 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import sqlite3
 from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.control.work import ImportSummary
 from pknd.errors import DomainError
+from pknd.folders.attachments import shown_by_waiting
+from pknd.importing.survey import Survey
 from tests.e2e.inside import Inside, until_so
 
 REST = 0.3
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 KALE = "# Kale\n\nKale stands frost, and tastes better.\n"
 SECRET = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
+DIARY = "---\naudience: private\n---\n# Diary\n\n![](scan.png)\n"
 LEEK = "# Leek\n\nLeeks like sun and water, and they stand some frost in winter.\n"
 
 
@@ -237,3 +243,28 @@ async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
         await until_so("the others", partial(garden.has, "Chard"), True)
         (notes / "locked.md").chmod(0o600)
         await garden.becomes("Chard", "Leek", *titles)
+
+
+async def test_a_picture_waits_for_a_note_that_changes_as_it_is_imported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with following(tmp_path, {"leek.md": LEEK}) as garden:
+        read = Survey.read
+
+        def read_and_save(survey: Survey, db: sqlite3.Connection, paths: list[Path]) -> None:
+            read(survey, db, paths)
+            monkeypatch.setattr(Survey, "read", read)
+            write(garden.folder, {"new/diary.md": DIARY + "More.\n"})
+
+        monkeypatch.setattr(Survey, "read", read_and_save)
+        write(tmp_path / "new", {"scan.png": PICTURE, "diary.md": DIARY}).rename(garden.folder / "new")
+        await garden.becomes("Leek", "Diary", "scan.png")
+        assert (await garden.items())["scan.png"].audience == "private"
+
+
+def test_attached_texts_wait_for_their_note_as_pictures_do(tmp_path: Path) -> None:
+    files = {"letter.html": '<img src="scan.png">', "scan.png": "", "chat.txt": "See list.txt"}
+    others = {"leek.md": LEEK, "list.txt": "Milk"}
+    write(tmp_path, {**files, **others, "diary.md": "[a](letter.html) [b](chat.txt) [c](leek.md)"})
+    held = shown_by_waiting([str(tmp_path / name) for name in files | others], [str(tmp_path / "diary.md")])
+    assert {Path(path).name for path in held} == set(files)
