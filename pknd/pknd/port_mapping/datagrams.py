@@ -98,7 +98,8 @@ async def _exchange(server: tuple[str, int], request: bytes, is_whole: Callable[
         for wait in _WAITS_SECONDS:
             await loop.sock_sendall(udp, request)
             try:
-                reply = await asyncio.wait_for(loop.sock_recv(udp, _MOST_BYTES), wait)
+                async with asyncio.timeout(wait):
+                    reply = await loop.sock_recv(udp, _MOST_BYTES)
             except TimeoutError:
                 continue
             if len(reply) < 4 or reply[0] != request[0] or reply[3] == _NOT_SPOKEN:

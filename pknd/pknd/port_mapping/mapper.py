@@ -125,4 +125,5 @@ class PortMapper:
         if self._open is not None:
             (client, lease), self._open = self._open, None
             with contextlib.suppress(NoAnswer, Refused, TimeoutError):
-                await asyncio.wait_for(client.close(lease), _CLOSE_SECONDS)
+                async with asyncio.timeout(_CLOSE_SECONDS):
+                    await client.close(lease)

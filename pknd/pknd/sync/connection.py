@@ -63,7 +63,8 @@ class PeerConnection:
     async def wait_for_proofs(self) -> None:
         if not self.proofs_heard.is_set():
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self.proofs_heard.wait(), PROOFS_SECONDS)
+                async with asyncio.timeout(PROOFS_SECONDS):
+                    await self.proofs_heard.wait()
             self.proofs_heard.set()
 
     def spawn(self, work: Coroutine[None, None, None]) -> None:

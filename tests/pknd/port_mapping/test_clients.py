@@ -113,3 +113,14 @@ def test_the_router_is_that_of_the_best_default_route() -> None:
     assert gateway_of_linux(table.splitlines()[0]) is None
     assert gateway_of_bsd("destination: default\n    gateway: 10.0.0.1\n  interface: en0\n") == "10.0.0.1"
     assert gateway_of_bsd("destination: default\n  interface: utun3\n") is None
+
+
+async def test_a_reply_does_not_swallow_a_cancellation() -> None:
+    async with router(granted) as port:
+        for turns in range(10):
+            opening = asyncio.create_task(Pcp(HERE, 7867, NONCE, port).open(7867))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            was_running = opening.cancel()
+            await asyncio.wait([opening])
+            assert opening.cancelled() == was_running
