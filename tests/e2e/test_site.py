@@ -10,6 +10,9 @@ import pytest
 from lxml import html
 from playwright.sync_api import Browser
 
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.exporting.layout import Exported
+from pknd.exporting.site.addresses import file_path
 from pknd.exporting.site.pages import PER_PAGE
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
 from tests.e2e.test_browser import chromium as chromium
@@ -111,3 +114,14 @@ def test_the_search_works_without_a_server(ann: Node, chromium: Browser, tmp_pat
     page.wait_for_function("document.querySelector('article img')?.naturalWidth > 0")
     page.click("article >> text=Föhn")
     page.wait_for_selector("text=barchans")
+
+
+def test_private_notes_are_not_exported_into_a_site(ann: Node, tmp_path: Path) -> None:
+    ann.pkn("export", "site", str(tmp_path), "--tag", "sand")
+    assert "choose another folder" in ann.run("export", "markdown", str(tmp_path)).stderr
+    assert b"quokka" not in everything(tmp_path)
+
+
+def test_a_drawing_of_others_does_not_run_however_its_type_is_spelled() -> None:
+    drawing = Exported(1, Cid(b""), AuthorId(b""), 0, "X", None, "image/svg+XML", path="items/x.html")
+    assert file_path(drawing, own=False) == "files/x.bin"

@@ -58,9 +58,9 @@ class ExportFolder:
                 found[parse_cid(noted.item)] = path
         return found
 
-    def wrote(self, path: str) -> bool:
-        """Tell whether the last export wrote a file."""
-        return path in self._before
+    def generated(self, path: str) -> bool:
+        """Tell whether the last export wrote a file that belongs to no item."""
+        return path in self._before and not self._before[path].item
 
     def summary(self, items: int, missing: Iterable[FileNote]) -> ExportSummary:
         counts = self.written, self.unchanged, self.removed

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Sequence
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.ids import cid_text
@@ -19,12 +20,14 @@ from pknd.capture.export_notes import NotedFields
 from pknd.capture.front_matter import REMARKS_MARK
 from pknd.contents.content import read_whole
 from pknd.environment import Environment
+from pknd.errors import DomainError
 from pknd.exporting.contents import MissingContents, pieces
 from pknd.exporting.folder import ExportFolder
 from pknd.exporting.front_matter import front_matter
 from pknd.exporting.layout import Exported, Layout, chosen, lay_out, place_of
 from pknd.exporting.relative_links import with_relative_links
 from pknd.exporting.remarks import page_section, remarks_text
+from pknd.exporting.site.addresses import SEARCH_INDEX
 from pknd.items.content_reader import ContentReader
 from pknd.store.originals import OriginalChanged
 from pknd.store.records import Held, get_row
@@ -52,6 +55,9 @@ class MarkdownExport:
         """
         store, view = self._env.store, self._people.view
         folder = await asyncio.to_thread(ExportFolder, Path(request.path))
+        if folder.generated(SEARCH_INDEX):
+            problem = f"{request.path} holds a site, whose visitors would get your private items"
+            raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
         layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder))
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)

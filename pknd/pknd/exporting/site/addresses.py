@@ -11,6 +11,8 @@ from pathlib import PurePosixPath
 from pkn_protocol.records.ids import Cid
 from pknd.exporting.layout import Exported
 
+SEARCH_INDEX = "search-index.js"
+"""Every site has this file, which tells its folder from that of another export."""
 _MOST_CHARS = 56
 """With four bytes each, a number and an ending, this fits a file name."""
 _SHOWN = ("image/", "audio/", "video/", "application/pdf")
@@ -49,6 +51,6 @@ def give_paths(items: Iterable[Exported], earlier: Mapping[Cid, str]) -> None:
 
 def file_path(one: Exported, *, own: bool) -> str:
     """Name the file of a content. Its ending is none that a web server or a browser would run."""
-    shown = one.media_type.startswith(_SHOWN) and (own or "xml" not in one.media_type)
+    shown = one.media_type.startswith(_SHOWN) and (own or "xml" not in one.media_type.lower())
     ending = guess_extension(one.media_type, strict=False) if shown else None
     return f"files/{PurePosixPath(one.path).stem}{ending or '.bin'}"

@@ -25,8 +25,8 @@ from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.exporting.contents import MissingContents, pieces
 from pknd.exporting.folder import ExportFolder
 from pknd.exporting.layout import Exported, chosen, described, place_of
-from pknd.exporting.site.addresses import file_path, give_paths
-from pknd.exporting.site.pages import SEARCH_INDEX, Attachment, Entry, Pages
+from pknd.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
+from pknd.exporting.site.pages import Attachment, Entry, Pages
 from pknd.items.content_reader import ContentReader
 from pknd.store.originals import OriginalChanged
 from pknd.store.sources import all_sources
@@ -193,7 +193,7 @@ class SiteExport:
 
 def _site_folder(path: str) -> ExportFolder:
     folder = ExportFolder(Path(path))
-    if folder.earlier and not folder.wrote(SEARCH_INDEX):
+    if folder.earlier and not folder.generated(SEARCH_INDEX):
         problem = f"{path} holds an export as Markdown, which may have private items"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
     return folder

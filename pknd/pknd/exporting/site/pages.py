@@ -10,10 +10,9 @@ from importlib.resources import files
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from pknd.exporting.site.addresses import Slugs
+from pknd.exporting.site.addresses import SEARCH_INDEX, Slugs
 from pknd.sizes import format_size
 
-SEARCH_INDEX = "search-index.js"
 PER_PAGE = 100
 _LATEST_MS = 253_402_300_799_000
 
