@@ -27,7 +27,8 @@ def private_reason(url: str) -> str | None:
     try:
         parts = urlsplit(url)
     except ValueError:
-        return None
+        # A bracket in a password does this.
+        return "the address is malformed, and may have a password in it"
     if "@" in parts.netloc:
         return "the address has a user name or password in it"
     if place_of_host(parts.hostname or "") is not Place.INTERNET:

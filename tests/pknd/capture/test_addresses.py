@@ -59,3 +59,7 @@ def test_spellings_of_one_page() -> None:
 def test_no_address_raises(rest: str) -> None:
     private_reason(f"http://{rest}")
     canonical_address(f"http://{rest}")
+
+
+def test_a_password_that_breaks_the_address_is_not_shared() -> None:
+    assert private_reason("https://ann:k[7x@example.org/") is not None
