@@ -18,8 +18,10 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, ItemDetail, Published, PublishRequest, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
+from pknd.capture.markdown import capture_markdown
 from pknd.control.replies import explained
 from pknd.errors import DomainError
+from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.web.face import FACE, Face, field, go_to
 from pknd.web.links import Links
 from pknd.web.texts import cleaned
@@ -69,6 +71,8 @@ async def _write(request: web.Request) -> web.StreamResponse:
         return await _sheet(request, _texts(fields), trouble="There is nothing to publish yet.")
     files: list[tuple[str, Published]] = []
     try:
+        if any(isinstance(file, web.FileField) for file in fields.getall("files", [])):
+            await asyncio.to_thread(_check_same_readers, text, audience)
         await _upload(face, fields, audience, files)
         text = _with_pictures(text, files)
         wanted = PublishRequest(
@@ -87,6 +91,17 @@ async def _write(request: web.Request) -> web.StreamResponse:
         told = explained(error, request)
         return await _sheet(request, _texts(fields), trouble=_with_lost(told.message, files), code=told.code)
     return go_to(f"/items/{published.item}")
+
+
+def _check_same_readers(text: str, chosen: str) -> None:
+    """Refuse a text that names other readers than its form: its files would go to those of the form."""
+    note = capture_markdown(text, fallback_title="")
+    stated = note.circle or note.audience or chosen
+    if chosen != PRIVATE and stated.casefold() not in (PUBLIC, chosen.casefold()):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f'The text names its own audience, "{stated}". Choose the same readers, and add the files again.',
+        )
 
 
 async def _upload(

@@ -11,6 +11,7 @@ import pytest
 
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.summaries import ListFilter
 from tests.e2e.inside import Inside
 from tests.e2e.machines import another_machine, join
 from tests.pknd.capture.test_pictures import MAKER, photo
@@ -386,3 +387,17 @@ async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browse
     assert (await browser.send(path, name=" "))[0] == 422
     await anna.daemon.identity.remove_author_secret()
     assert "24 recovery words" in (await browser.get("/devices"))[1]
+
+
+async def test_the_picture_of_a_private_text_does_not_go_to_the_readers_of_the_form(
+    anna: Inside, browser: Browser
+) -> None:
+    token = re.findall(r'name="token" value="([^"]+)"', (await browser.get("/write"))[1])[0]
+    for to, status in (("trusted", 422), ("private", 200)):
+        form = aiohttp.FormData({"token": token, "text": "---\naudience: private\n---\nMy knee.", "to": to})
+        form.add_field("files", photo("PNG"), filename="knee.png")
+        async with browser.session.post(f"{browser.address}/write", data=form) as answer:
+            assert {one.audience for one in (await anna.daemon.items.listed(ListFilter())).items} <= {
+                "private"
+            }
+            assert answer.status == status
