@@ -29,7 +29,7 @@ WORDS: Mapping[Step, str] = {
     Step.GET_CONTENT: "`pkn get {item}` fetches it if a peer has it",
     Step.RETRACT_ITEM: "`pkn retract {item}` takes it back",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
-    Step.CHOOSE_READERS: "to share it, publish it again with --to AUDIENCE",
+    Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
     Step.EDIT_AS_FILE: "`pkn edit {item} --kind file FILE` replaces the text with the file",
     Step.IMPORT_FOR: "`pkn import {file} --to {audience}` shares it",
     Step.VERIFY: "`pkn verify` checks everything else",

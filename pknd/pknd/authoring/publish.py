@@ -204,7 +204,8 @@ def _bookmark_again(
     was = record.audience or PUBLIC
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
         other = _new_bookmark(db, given, request, was, default_lang)
-        return replace(other, notes=(*other.notes, _note_on_other(was, record.item_id)))
+        behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
+        return replace(other, notes=(*other.notes, *behind, _note_on_other(was, record.item_id)))
     notes = [] if page.problem is None else [f"the page was not read this time: {page.problem}"]
     if page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
         # The user has shared the address, and nothing of what is behind it.
@@ -224,6 +225,20 @@ def _bookmark_again(
         page=page.text,
     )
     return ToWrite(draft, tuple(notes))
+
+
+def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
+    """Say what a bookmark for another audience lacks. It is not copied: it was written for other readers."""
+    lacks = []
+    if before.payload is not None and not new.text:
+        lacks.append("note")
+    if before.tags and not new.tags:
+        lacks.append("tags")
+    if not lacks:
+        return ()
+    return (
+        f"this new item lacks the earlier {' and '.join(lacks)}; publish it again with what you want in it",
+    )
 
 
 def _named_by(page: WebPage, captured: Captured, default_lang: str) -> Captured:

@@ -58,3 +58,20 @@ async def test_a_bookmark_that_was_retracted_is_published_anew(tmp_path: Path) -
         await daemon.items.retract(first.id)
         anew = await daemon.items.publish(PublishRequest(url=URL))
         assert not anew.unchanged and anew.item != first.item
+
+
+async def test_other_readers_get_a_private_note_only_if_it_is_given_again(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        items = daemon.items
+        await items.publish(PublishRequest(url=URL, text="table", tags=("sea",), audience="private"))
+        bare = await items.publish(PublishRequest(url=URL, audience="trusted"))
+        assert "lacks the earlier note and tags" in bare.warnings[0]
+        shown = await items.show(bare.item, fetch=False, timeout_s=1)
+        assert not shown.text and not shown.tags
+        for audience in ("trusted", "public"):
+            whole = await items.publish(
+                PublishRequest(url=URL, text="table", tags=("sea",), audience=audience)
+            )
+            shown = await items.show(whole.item, fetch=False, timeout_s=1)
+            assert (shown.text, shown.tags) == ("table", ("sea",))
+            assert "lacks" not in str(whole.warnings)
