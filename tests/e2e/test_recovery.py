@@ -101,6 +101,8 @@ def test_a_backup_brings_everything_back_and_friends_what_is_newer(
     assert backup.stat().st_mode & 0o777 == 0o600
     ada.publish("# Cellar\n\nQuince jelly, shelf two.")
     wait_for("Ben to have the new one", lambda: "Cellar" in here(ben))
+    refused = ada.run("restore", str(backup))
+    assert refused.returncode == 1 and "stop your daemon first" in refused.stderr
     ada.stop()
     text = log_book.read_text()
     log_book.unlink()

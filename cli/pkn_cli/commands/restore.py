@@ -56,6 +56,9 @@ def restore(app: App, file: str, yes: bool) -> None:
             elif failure.code == "wrong-words" and can_ask():
                 click.echo(harmless(f"{failure.message}; {failure.hint}"), err=True)
                 secret = _asked_secret("")
+            elif failure.code == "home-in-use":
+                hint = f"stop your daemon first with {app.typed('down')}, or let the repair end"
+                raise Failure(failure.code, failure.message, hint) from None
             else:
                 raise
     if app.json:
