@@ -12,7 +12,7 @@ from playwright.sync_api import Browser
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.exporting.layout import Exported
-from pknd.exporting.site.addresses import file_path
+from pknd.exporting.site.addresses import SEARCH_INDEX, file_path
 from pknd.exporting.site.pages import PER_PAGE
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
 from tests.e2e.test_browser import chromium as chromium
@@ -61,6 +61,8 @@ def test_links_reach_all_public_items_and_nothing_else(ann: Node, tmp_path: Path
     assert [
         word for word in (b"quokka", b"wombat", b"ocelot", b"therapy") if word in everything(tmp_path)
     ] == []
+    for name in ("index.html", SEARCH_INDEX):
+        assert "See Föhn, more." in (tmp_path / name).read_text()
     feed = (tmp_path / "feed.xml").read_bytes()
     assert {"Dunes", "Föhn"} <= {entry.title for entry in read(feed).entries}
     assert f"{BASE}files/{picture.name}".encode() in feed

@@ -17,6 +17,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.authoring.link_targets import named_item
 from pknd.authoring.names import Names
+from pknd.capture.captured import excerpt_of
 from pknd.capture.html import visible_text
 from pknd.contents.content import SHOWN_TEXT_BYTES
 from pknd.environment import Environment
@@ -135,9 +136,13 @@ class SiteExport:
         return text if one.media_type == "text/html" else as_written(text)
 
     def _write_page(self, cid: Cid, html: str, folder: ExportFolder, pages: Pages) -> None:
-        (one, _), entry = self._items[cid], self._entries[cid]
+        (one, item), entry = self._items[cid], self._entries[cid]
         text = self._linked(cid, html, "../")
-        entry.words = " ".join(dict.fromkeys(visible_text(text).lower().split()))
+        seen = visible_text(text)
+        entry.words = " ".join(dict.fromkeys(seen.lower().split()))
+        if html and one.is_markdown and item.page_sketch is None:
+            # The record's excerpt is Markdown source, unless it is of a bookmark's page.
+            entry.excerpt = excerpt_of(seen, entry.title)
         page = pages.item(entry, text, self._backlinks.get(cid, ()))
         folder.write(entry.path, cid, page, time=self._env.now())
         if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
