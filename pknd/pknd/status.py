@@ -84,4 +84,5 @@ class StatusReport:
             recovered=await self._recovery.recovered(),
             backup=await self._backups.state(),
             reach=self._directory.reachability(),
+            removed=(me, self._env.keys.device) in self._people.view.removed,
         )

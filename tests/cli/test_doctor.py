@@ -129,3 +129,11 @@ def test_a_firewall_counts_until_somebody_has_come_in(tmp_path: Path, file: str,
     assert [one.check for one in faults] == ["firewall"] and "7867/tcp" in faults[0].next
     came_in = Peers((replace(PEER, found=Found.INBOUND),), PEERS.listen, Announcement.SEEN)
     assert not any(one.next for one in network(came_in, "pkn {}".format, root=tmp_path))
+
+
+def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: Run) -> None:
+    healthy.on("GET", "/v1/status", replace(HEALTHY, removed=True))
+    healthy.on("GET", "/v1/peers", replace(PEERS, announcement=Announcement.NOT_SEEN))
+    (fault,) = [one for one in json.loads(run("doctor", "--json").stdout)["checks"] if not one["ok"]]
+    assert fault["check"] == "device" and "pkn up --new-key" in fault["next"]
+    assert "no longer one of your devices" in run("status").stdout

@@ -272,6 +272,24 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
                 await a.device_removal.remove_device(laptop.env.keys.device.hex(), RemoveDeviceRequest())
 
 
+async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running() as a:
+        await join(laptop, desk)
+        async with laptop.running():
+            await note(laptop, "Here", "public")
+            await until_titles({"Here"}, desk)
+        await remove(desk, laptop)
+        assert not (await a.report.status()).removed
+        me = desk.env.keys.author
+        removal = desk.env.store.read_now(lambda db: list(of_kind(db, "retraction", me)))
+    async with laptop.running() as removed:
+        await removed.sync.take_packed([one.record.block for one in removal], me)
+        await until_removed(laptop, laptop)
+        assert (await removed.report.status()).removed
+
+
 async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
     laptop, desk = Inside("Anna", tmp_path), Inside("Desk", tmp_path)
     async with laptop.running() as a:

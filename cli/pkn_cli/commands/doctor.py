@@ -61,7 +61,10 @@ def _findings(app: App) -> Iterator[Finding]:
         yield from daemon.state(status, app.typed)
         if status.clock_off_s is None:
             yield machine.clock(app.home)
-        yield from daemon.network(read(Peers, app.client.get(path_of("peers"))), app.typed)
+        if status.removed:
+            yield daemon.removal(app.typed)
+        else:
+            yield from daemon.network(read(Peers, app.client.get(path_of("peers"))), app.typed)
     except NotRunning as failure:
         yield Finding("daemon", failure.message, app.typed("up"))
         yield machine.clock(app.home)

@@ -36,6 +36,7 @@ def status(app: App) -> None:
             ("you", harmless(about.name)),
             ("fingerprint", harmless(about.fingerprint)),
             ("recovered", _recovered(about.recovered)),
+            ("removed", _removed(app) if about.removed else ""),
             ("clock", _clock(about.clock_off_s)),
             ("home", harmless(about.home)),
             ("pknd", f"{harmless(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
@@ -64,6 +65,10 @@ def status(app: App) -> None:
             "You have not written down your recovery words. If this disk is lost, they are the only way back "
             f"to your identity: {app.typed('identity recovery-words')}"
         )
+
+
+def _removed(app: App) -> str:
+    return f"this machine is no longer one of your devices; {app.typed('doctor')} says what to do"
 
 
 def _starts(app: App) -> str:

@@ -42,6 +42,16 @@ def state(status: Status, typed: Typed) -> Iterator[Finding]:
         yield Finding("problem", problem, f"{typed('log')} says more")
 
 
+def removal(typed: Typed) -> Finding:
+    """Explain why a removed machine has no peers."""
+    return Finding(
+        "device",
+        "this machine was removed from your devices, so peers refuse it",
+        f"if somebody else has used it, wipe it and join anew; otherwise: {typed('down')}; "
+        f"{typed('up --new-key')}; {typed('device remove OLD-DEVICE')}",
+    )
+
+
 def network(known: Peers, typed: Typed, *, root: Path = Path("/")) -> Iterator[Finding]:
     """Check whether peers can find and reach this machine."""
     online = count(sum(peer.state is PeerState.ONLINE for peer in known.peers), "peer")

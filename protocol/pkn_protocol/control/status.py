@@ -50,7 +50,8 @@ class Status:
     many seconds this machine's clock is ahead of those of connected devices (negative: behind); None while
     they agree, or nobody is there to compare with. `problems` are sentences that every command tells.
     `damaged`: the database is damaged, and nothing is written any more. `recovered` is there while
-    friends are to give back whom the user trusts, and for a day after.
+    friends are to give back whom the user trusts, and for a day after. `removed`: this machine has learnt
+    that it was removed from the user's devices.
     """
 
     id: str
@@ -78,6 +79,7 @@ class Status:
     recovered: Recovered | None = None
     backup: NightlyBackup | None = None
     reach: Reachability | None = None
+    removed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
