@@ -68,10 +68,12 @@ def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
 
 
 def rosters(db: sqlite3.Connection) -> list[Roster]:
-    """The rosters in all grants whose epochs are known here."""
-    secrets = {bytes(tag): bytes(secret) for tag, secret in db.execute("SELECT tag, secret FROM epoch")}
-    grants = db.execute("SELECT scope, block FROM record WHERE kind = 'grant'")
-    found = [_roster(block, secrets[scope]) for scope, block in grants if scope in secrets]
+    """The rosters in all grants whose epochs are known here as their authors'. Any reader can seal one."""
+    secrets = {(tag, owner): key for tag, owner, key in db.execute("SELECT tag, author, secret FROM epoch")}
+    grants = db.execute("SELECT scope, author, block FROM record WHERE kind = 'grant'")
+    found = [
+        _roster(block, secrets[tag, author]) for tag, author, block in grants if (tag, author) in secrets
+    ]
     return [roster for roster in found if roster is not None]
 
 

@@ -171,12 +171,14 @@ def take_rosters(
     """
     me, now = env.keys.author, env.now()
     keys = {opened[0].tag: opened[0] for _, opened in given if opened}
-    keys |= {one.key.tag: one.key for one in epochs(db)}
+    held = {one.key.tag: one for one in epochs(db)}
+    keys |= {tag: one.key for tag, one in held.items()}
     found = [
         (record, roster)
         for record, _ in given
         if isinstance(record.body, Grant)
         and record.body.tag in keys
+        and (record.body.tag not in held or held[record.body.tag].author == record.author)
         and not is_void(db, record)
         and (roster := open_roster(record, keys[record.body.tag])) is not None
     ]
