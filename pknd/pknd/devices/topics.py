@@ -24,7 +24,7 @@ from pknd.store.circles import choices_of_circles, choose_circle
 from pknd.store.device_names import device_names, name_device
 from pknd.store.other_devices import take_epoch, take_opinion
 from pknd.store.peers import add_address, peers
-from pknd.store.people import holder_of_petname, opinions
+from pknd.store.people import choose_petname, chosen_petnames, holder_of_petname, opinions
 from pknd.store.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 
 _LATEST = 2**48
@@ -83,6 +83,14 @@ def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
         names = {one: f"{petname} {did_key(one)[-_SUFFIX_CHARS:]}" for one in (person, holder) if one}
     for author, given in names.items():
         db.execute("UPDATE OR IGNORE person SET petname = ? WHERE author = ?", (given, author))
+
+
+def _read_chosen(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {author.hex(): petname.encode() for author, petname in chosen_petnames(db).items()}
+
+
+def _write_chosen(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    choose_petname(db, AuthorId(_key(name)), value.decode())
 
 
 def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -207,6 +215,7 @@ def _save_beside(db: sqlite3.Connection, watch: SavedWatch) -> None:
 TOPICS: Mapping[str, Topic] = {
     TRUST: Topic(_read_trust, _write_trust),
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
+    "chosen": Topic(_read_chosen, _write_chosen),
     "circle": Topic(_read_choices, _write_choice),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),

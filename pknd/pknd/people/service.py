@@ -24,6 +24,7 @@ from pknd.people.references import begins_a_key, find_person
 from pknd.store.circles import epochs_of
 from pknd.store.peers import peers
 from pknd.store.people import (
+    choose_petname,
     current_vouch,
     devices_of,
     forget_opinion,
@@ -143,6 +144,8 @@ class People:
                 forget_opinion(db, holder)
             ended = trust_ended(db, author)
             set_opinion(db, author, Trust.TRUSTED, kept, self._env.now())
+            if name is not None:
+                choose_petname(db, author, name)
             if along is not None:
                 along(db)
             return ended

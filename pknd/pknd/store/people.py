@@ -11,6 +11,10 @@ from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pknd.store.own_settings import shares_state
 from pknd.store.records import of_kind
+from pknd.store.settings import put_setting
+
+_CHOSEN = "chosen:"
+"""Settings with the petname that the user last typed for a person."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +65,17 @@ def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
     else:
         db.execute("DELETE FROM person WHERE author = ?", (author,))
+
+
+def choose_petname(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
+    """Note that a petname is the user's own word. Others are taken from what people claim."""
+    put_setting(db, _CHOSEN + author.hex(), petname.encode())
+
+
+def chosen_petnames(db: sqlite3.Connection) -> dict[AuthorId, str]:
+    """The petname that the user last typed for each person, who may have another one by now."""
+    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_CHOSEN + "*",))
+    return {AuthorId(bytes.fromhex(key.removeprefix(_CHOSEN))): value.decode() for key, value in rows}
 
 
 def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:

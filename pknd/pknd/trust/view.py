@@ -15,7 +15,7 @@ from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pknd.store.circles import choices_of_circles, rosters
 from pknd.store.doubted_authors import all_doubted
-from pknd.store.people import Opinion, claimed_names, opinions, vouches
+from pknd.store.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
 from pknd.store.removed_devices import removed_devices
 from pknd.trust.circles import TRUSTED
 
@@ -43,6 +43,8 @@ class PeopleView:
     """Devices that their authors have removed."""
     joined: frozenset[str] = frozenset()
     """The circles that the user is in by an act of their own."""
+    chosen: Mapping[AuthorId, str] = field(default_factory=dict)
+    """The petnames that the user typed."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -127,6 +129,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         offered=offered,
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
+        chosen=chosen_petnames(db),
     )
 
 
