@@ -5,7 +5,7 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 _STATEMENTS = (
-    # parts: absent where its list is broken. renewed: the own circles have new keys since.
+    # parts: absent where its list is broken. renewed: when the own circles got new keys, or 0.
     """CREATE TABLE device_retraction (
         record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE, author BLOB NOT NULL,
         device BLOB NOT NULL, time INTEGER NOT NULL, parts INTEGER, renewed INTEGER NOT NULL DEFAULT 0

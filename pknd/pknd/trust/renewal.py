@@ -16,17 +16,27 @@ from pknd.trust.circles import write_grants
 from pknd.trust.named_circles import write_roster
 from pknd.trust.view import read_view
 
+MOST_REMOVALS = 5
+"""Removed devices of another person that get new keys at once, within `REMOVALS_MS`."""
+REMOVALS_MS = 30 * 24 * 3_600_000
+
 
 def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
     """The removed devices that may still have current keys.
 
     An own one waits for all parts of its removal: until then the thief's records say who the readers are.
+    Those of a person who removes many wait too. They may be invented, but that cannot be told: members give
+    keys to devices that are unknown here.
     """
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
         return []
     rows = db.execute(
-        "SELECT author, device FROM device_retraction GROUP BY author, device HAVING NOT max(renewed)"
+        "SELECT author, device FROM device_retraction WHERE author NOT IN ("
+        " SELECT author FROM device_retraction WHERE author <> ? AND renewed > max(0, ?)"
+        " GROUP BY author HAVING count(DISTINCT device) >= ?"
+        ") GROUP BY author, device HAVING NOT max(renewed)",
+        (me, env.now() - REMOVALS_MS, MOST_REMOVALS),
     )
     return [
         (author, device) for author, device in rows.fetchall() if author != me or is_complete(db, me, device)
@@ -41,7 +51,10 @@ def renew_circles(
     `intruders` leave the named circles under which they are listed.
     """
     due = renewals_due(db, env)
-    db.executemany("UPDATE device_retraction SET renewed = 1 WHERE author = ? AND device = ?", due)
+    db.executemany(
+        "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",
+        [(env.now(), *one) for one in due],
+    )
     undo_void_settings(db, env.keys.author, now=env.now())
     # Quotas play no part here.
     view = read_view(db, env.keys.author, max_disk=0)
