@@ -75,7 +75,7 @@ class NamedCircles:
             # One of this name may have been deleted: its earlier epochs are not for the new members.
             number = next_number(named_circles(rosters(db)).get(named_circle(view.me, name)))
             choose_circle(db, named_circle(view.me, name), is_in=True)
-            return write_roster(db, self._env, name, dict.fromkeys(people, number), begin=True)
+            return write_roster(db, self._env, name, dict.fromkeys(people, number), begin=True, start=number)
 
         await self._change(work)
         return await self.circle(name)
@@ -85,11 +85,11 @@ class NamedCircles:
 
         def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
             for person in people:
-                gains_past = request.past and circle.last.members.get(person, 0) > 0
+                gains_past = request.past and circle.last.members.get(person, 0) > circle.last.start
                 if person in circle.people and not gains_past:
                     raise self._conflict(f"{self._called(person)} is already in {circle.name}")
             _check_number(len(circle.members.union(people)))
-            first = 0 if request.past else next_number(circle)
+            first = circle.last.start if request.past else next_number(circle)
             return {**circle.last.members, **dict.fromkeys(people, first)}
 
         found = await self._change_members(ref, request.people, members, begin=not request.past)
@@ -251,7 +251,7 @@ def _shown(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Cir
         name, claimed = view.name(person)
         return CircleMember(did_key(person), name, claimed, past)
 
-    members = [member(one, past=since == 0) for one, since in circle.last.members.items()]
+    members = [member(one, past=since <= circle.last.start) for one, since in circle.last.members.items()]
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),

@@ -24,7 +24,7 @@ from pkn_protocol.records.rosters import (
     seal_roster,
 )
 from pknd.environment import Environment
-from pknd.store.circles import Epoch, add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
+from pknd.store.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
 from pknd.store.ingest import Status, ingest
 from pknd.store.people import device_block, opinions
 from pknd.store.records import get
@@ -36,12 +36,19 @@ MOST_CIRCLES = 256
 
 
 def write_roster(
-    db: sqlite3.Connection, env: Environment, name: str, members: Mapping[AuthorId, int], *, begin: bool
+    db: sqlite3.Connection,
+    env: Environment,
+    name: str,
+    members: Mapping[AuthorId, int],
+    *,
+    begin: bool,
+    start: int = 0,
 ) -> list[Record]:
     """Say who is in an own circle from now on, each with the first epoch that they may read; return the
     grants.
 
-    `begin` an epoch whenever somebody leaves, or joins without the past.
+    `begin` an epoch whenever somebody leaves, or joins without the past. No member ever gets the epochs
+    before `start`.
     """
     me = env.keys.author
     circle = named_circle(me, name)
@@ -54,6 +61,7 @@ def write_roster(
             before.members, members, max(env.now(), before.last.time + 1)
         )
         begin |= before.is_forked
+        start = max(start, before.last.start)
     farewell = [] if before is None else _farewell(db, env, before, members, membership)
     # Any other key than that of the last roster may be known to somebody who has left since.
     if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
@@ -61,16 +69,17 @@ def write_roster(
         held = epochs_of(db, me, circle)
     epoch, numbers = held[0].key, {} if before is None else before.epochs
     number = numbers.get(epoch.tag, next_number(before))
+    read_by_all = max([start, *members.values()])
     nonce = env.random_bytes(NONCE_BYTES)
     return farewell + sign_grants(
         db,
         env,
         epoch,
         members,
-        earlier=[one.key for one in held[1:] if _may_all_read(one, numbers, members)],
+        earlier=[one.key for one in held[1:] if numbers.get(one.key.tag, -1) >= read_by_all],
         extra={
             ROSTER_FIELD: seal_roster(
-                name, number, members, owner=me, epoch=epoch, nonce=nonce, membership=membership
+                name, number, members, owner=me, epoch=epoch, nonce=nonce, membership=membership, start=start
             )
         },
         # The last roster counts, also if the clock was set back.
@@ -92,7 +101,14 @@ def _farewell(
     staying = {one: first for one, first in last.members.items() if one in members}
     nonce = env.random_bytes(NONCE_BYTES)
     roster = seal_roster(
-        last.name, last.number, staying, owner=last.owner, epoch=epoch.key, nonce=nonce, membership=membership
+        last.name,
+        last.number,
+        staying,
+        owner=last.owner,
+        epoch=epoch.key,
+        nonce=nonce,
+        membership=membership,
+        start=min(last.start, last.number),
     )
     return sign_grants(
         db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
@@ -157,10 +173,6 @@ def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
 def next_number(circle: NamedCircle | None) -> int:
     """The number of the epoch that would begin now."""
     return 0 if circle is None else max(circle.epochs.values()) + 1
-
-
-def _may_all_read(epoch: Epoch, numbers: Mapping[bytes, int], members: Mapping[AuthorId, int]) -> bool:
-    return numbers.get(epoch.key.tag, -1) >= max(members.values(), default=0)
 
 
 def take_rosters(

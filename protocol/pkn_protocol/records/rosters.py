@@ -42,7 +42,7 @@ class Roster:
     """What a circle's owner said of it in one grant.
 
     `number` counts the circle's epochs from 0. `members` has the people beside the owner, each with the first
-    epoch that they may read.
+    epoch that they may read. Epochs before `start` are of a deleted circle that had this name.
     """
 
     owner: AuthorId
@@ -53,6 +53,7 @@ class Roster:
     time: int
     id: Cid
     membership: Membership = field(default_factory=Membership)
+    start: int = 0
 
     @property
     def circle(self) -> str:
@@ -101,7 +102,7 @@ class NamedCircle:
         """The tags of the epochs whose keys somebody may have, newest first."""
         if person not in self.people:
             return []
-        first = self.last.members.get(person, 0)
+        first = 0 if person == self.owner else max(self.last.members[person], self.last.start)
         readable = [(number, tag) for tag, number in self.epochs.items() if number >= first]
         return [tag for _, tag in sorted(readable, reverse=True)]
 
@@ -138,6 +139,7 @@ def seal_roster(
     epoch: EpochKey,
     nonce: bytes,
     membership: Membership | None = None,
+    start: int = 0,
 ) -> bytes:
     """The field `roster` of a grant; `nonce`: 24 random bytes.
 
@@ -147,9 +149,11 @@ def seal_roster(
     if not is_circle_name(name) or len(members) > MOST_MEMBERS or number > MOST_EPOCHS:
         raise ValueError("a circle with this name, or so many members or epochs, cannot be written")
     listed = b"".join(key + members[key].to_bytes(_FIRST_BYTES, "big") for key in sorted(members))
-    times = {} if membership is None else membership.fields(sorted(members))
+    optional = {} if membership is None else membership.fields(sorted(members))
+    if start:
+        optional["start"] = start
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        encode({"name": name, "number": number, "members": listed, **times}),
+        encode({"name": name, "number": number, "members": listed, **optional}),
         epoch.tag + owner,
         nonce,
         _roster_key(epoch, nonce),
@@ -172,6 +176,7 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         fields = Fields(decode(bytes(content), most_bytes=limits.RECORD_BYTES))
         name = fields.text("name", CIRCLE_NAME_BYTES)
         number = fields.integer("number", 0, MOST_EPOCHS)
+        start = fields.optional_integer("start", 0, number) or 0
         listed = fields.bytes("members", 0, MOST_MEMBERS * _ENTRY_BYTES)
         entries = [listed[at : at + _ENTRY_BYTES] for at in range(0, len(listed), _ENTRY_BYTES)]
         membership = read_membership(fields, [AuthorId(one[:KEY_BYTES]) for one in entries])
@@ -181,7 +186,7 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         return None
     members = {AuthorId(one[:KEY_BYTES]): int.from_bytes(one[KEY_BYTES:], "big") for one in entries}
     members.pop(grant.author, None)
-    return Roster(grant.author, name, number, members, epoch.tag, grant.time, grant.id, membership)
+    return Roster(grant.author, name, number, members, epoch.tag, grant.time, grant.id, membership, start)
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
@@ -197,7 +202,8 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
             epochs[roster.tag] = min(roster.number, epochs.get(roster.tag, roster.number))
         known.sort(key=lambda roster: roster.order)
         members, membership = merged_members([(one.members, one.membership) for one in known])
-        last = replace(known[-1], members=members, membership=membership)
+        start = max(one.start for one in known)
+        last = replace(known[-1], members=members, membership=membership, start=start)
         found[circle] = NamedCircle(last, epochs, is_forked=last != known[-1])
     return found
 
