@@ -183,4 +183,4 @@ def test_what_takes_longer_shows_progress_and_takes_it_away(
     daemon.delays["POST", "/v1/items"] = 0.9
     status, shown = on_terminal("publish", "https://example.org", NO_COLOR="1")
     assert status == 0
-    assert "\r\x1b[Kpublishing\r\x1b[K" in shown
+    assert "\r\x1b[Kfetching the page\r\x1b[K" in shown
