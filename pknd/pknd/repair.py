@@ -191,7 +191,7 @@ def _take_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key, n
     A backup, or half of a damaged table, does not say whose trust the user has withdrawn since.
     """
     begin_recovery(target, now)
-    put_back_state(target, me, [key], now=now)
+    put_back_state(target, me, [key], now=now, repairing=True)
     back = recovery_progress(target)
     return back.applied or None if back is not None else None
 

@@ -143,10 +143,13 @@ def own_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[C
     return current, [Cid(item) for item, _ in series[_SERIES_KEPT:]]
 
 
-def put_back_state(db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int) -> bool:
+def put_back_state(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int, repairing: bool = False
+) -> bool:
     """Put back what the recovery records say that `keys` open, if one came that was not read yet.
 
     `keys` begin with that of this device; `now` in ms since 1970. Return whether keys or opinions changed.
+    `repairing`: the opinions here are those of a backup, so one that the records lack was given up.
     """
     if shares_state(db):
         return _take_states_of_devices(db, me, keys, now=now)
@@ -172,7 +175,7 @@ def put_back_state(db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519K
         for one in state.epochs
     )
     states = _current_states(opened)
-    is_copy = max(opened, key=lambda one: one[0].time)[0].by == keys[0].public
+    is_copy = not repairing and max(opened, key=lambda one: one[0].time)[0].by == keys[0].public
     if _put_back_people(db, me, states, began=back.began, is_copy=is_copy) or not back.applied:
         # The current key may be known to a person who lost the user's trust meanwhile.
         end_epoch(db, me, _CIRCLE)
