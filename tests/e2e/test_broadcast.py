@@ -12,7 +12,7 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.sync.intake import Intake, Taken
 from tests.e2e.inside import Inside, until
@@ -35,9 +35,9 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
     came: list[Record] = []
     take = Intake.take
 
-    async def noted(intake: Intake, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool]) -> Taken:
+    async def noted(intake: Intake, blocks: Sequence[bytes], *rules: Callable[..., bool]) -> Taken:
         came.extend(map(decode_record, blocks))
-        return await take(intake, blocks, wanted)
+        return await take(intake, blocks, *rules)
 
     monkeypatch.setattr(Intake, "take", noted)
     people = [Inside(name, tmp_path) for name in PEOPLE]
