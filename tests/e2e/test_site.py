@@ -10,11 +10,15 @@ import pytest
 from lxml import html
 from playwright.sync_api import Browser
 
+from pkn_protocol.control.exporting import SiteRequest
+from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.exporting.exports import Exports
 from pknd.exporting.layout import Exported
 from pknd.exporting.site.addresses import SEARCH_INDEX, file_path
 from pknd.exporting.site.pages import PER_PAGE
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.e2e.inside import Inside
 from tests.e2e.test_browser import chromium as chromium
 from tests.pknd.capture.test_pictures import photo
 from tests.pknd.exporting.test_feeds import BASE, read
@@ -78,6 +82,20 @@ def test_a_page_keeps_its_address_until_it_is_retracted(ann: Node, tmp_path: Pat
     ann.pkn("retract", item, "--yes")
     ann.pkn("export", "site", str(tmp_path))
     assert b"kelp" not in everything(tmp_path)
+
+
+async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) -> None:
+    site, cem = tmp_path / "site", Inside("Cem", tmp_path)
+    async with cem.running() as daemon:
+        await daemon.items.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
+        exports = Exports(cem.env, daemon.people, daemon.items.contents)
+        steps = exports.site(SiteRequest(str(site)))
+        await anext(steps)
+        await steps.aclose()
+        assert b"kelp" in everything(site)
+        async for _ in exports.site(SiteRequest(str(site), tags=("other",))):
+            pass
+    assert b"kelp" not in everything(site)
 
 
 def test_a_folder_with_private_exports_is_refused(ann: Node, tmp_path: Path) -> None:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import stat
-from collections.abc import Iterable, Mapping
-from contextlib import suppress
+import threading
+from collections.abc import AsyncIterator, Iterable, Mapping
+from contextlib import asynccontextmanager, suppress
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
 
@@ -48,6 +50,8 @@ class ExportFolder:
                 if "/" not in name:
                     self._before[f"{folder}/{name}" if folder else name] = noted
         self._now: dict[str, NotedFile] = {}
+        self._writing = threading.Lock()
+        self._is_broken_off = False
 
     @property
     def earlier(self) -> Mapping[Cid, str]:
@@ -80,6 +84,26 @@ class ExportFolder:
         Raises:
             DomainError: the disk refused.
         """
+        with self._writing:
+            if not self._is_broken_off:
+                self._write(path, item, content, time, fields)
+
+    def break_off(self) -> None:
+        """Write no more, and note what was written: the next export has to know these files as its own."""
+        with self._writing, suppress(OSError):
+            self._is_broken_off = True
+            there = {path: one for path, one in self._before.items() if (self.root / path).exists()}
+            self._now = {path: one for path, one in there.items() if not self._leads_out(path)} | self._now
+            self._write_notes()
+
+    def _write(
+        self,
+        path: str,
+        item: Cid | None,
+        content: bytes | Iterable[bytes],
+        time: int,
+        fields: NotedFields | None,
+    ) -> None:
         target = self.root / path
         try:
             if not self._make_folders(path):
@@ -96,7 +120,7 @@ class ExportFolder:
                     part.write_bytes(content)
                 os.utime(part, ns=(time * 1_000_000,) * 2)
                 part.replace(target)
-                self.written += 1
+                self.written += path not in self._now
             else:
                 self.kept.append(FileNote(path, _CHANGED if path in self._before else _FOREIGN))
                 if path not in self._before:
@@ -154,7 +178,7 @@ class ExportFolder:
 
     def _write_notes(self) -> None:
         by_folder: dict[str, dict[str, NotedFile]] = {"": {}}
-        for path, noted in self._now.items():
+        for path, noted in list(self._now.items()):
             folder, _, name = path.rpartition("/")
             by_folder.setdefault(folder, {})[name] = noted
         earlier = {path.rpartition("/")[0] for path in self._before}
@@ -179,7 +203,7 @@ class ExportFolder:
                     (self.root / one).rmdir()
 
     def _is_ours(self, path: str, digest: str) -> bool:
-        noted = self._before.get(path)
+        noted = self._now.get(path) or self._before.get(path)
         return noted is not None and noted.digest == digest
 
     def _make_folders(self, path: str) -> bool:
@@ -196,6 +220,17 @@ class ExportFolder:
     def _leads_out(self, path: str) -> bool:
         parts = path.split("/")[:-1]
         return any(self.root.joinpath(*parts[: at + 1]).is_symlink() for at in range(len(parts)))
+
+
+@asynccontextmanager
+async def filling(folder: ExportFolder) -> AsyncIterator[None]:
+    """Finish a folder after its files were written, or break off if the export is interrupted."""
+    try:
+        yield
+    except BaseException:
+        await asyncio.to_thread(folder.break_off)
+        raise
+    await asyncio.to_thread(folder.finish)
 
 
 def _written(path: Path, pieces: Iterable[bytes]) -> str:

@@ -22,7 +22,7 @@ from pknd.contents.content import read_whole
 from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.exporting.contents import MissingContents, pieces
-from pknd.exporting.folder import ExportFolder
+from pknd.exporting.folder import ExportFolder, filling
 from pknd.exporting.front_matter import front_matter
 from pknd.exporting.layout import Exported, Layout, chosen, lay_out, place_of
 from pknd.exporting.relative_links import with_relative_links
@@ -61,13 +61,13 @@ class MarkdownExport:
         layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder))
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
-        for at in range(0, len(items), BATCH):
-            batch = items[at : at + BATCH]
-            async for progress in absent.fetch(batch):
-                yield progress
-            await asyncio.to_thread(self._write, batch, layout, folder, absent.missing, view)
-            yield Progress(at + len(batch), len(items), batch[-1].path)
-        await asyncio.to_thread(folder.finish)
+        async with filling(folder):
+            for at in range(0, len(items), BATCH):
+                batch = items[at : at + BATCH]
+                async for progress in absent.fetch(batch):
+                    yield progress
+                await asyncio.to_thread(self._write, batch, layout, folder, absent.missing, view)
+                yield Progress(at + len(batch), len(items), batch[-1].path)
         yield folder.summary(len(items), absent.missing.values())
 
     def _lay_out(

@@ -24,7 +24,7 @@ from pknd.environment import Environment
 from pknd.errors import DomainError
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.exporting.contents import MissingContents, pieces
-from pknd.exporting.folder import ExportFolder
+from pknd.exporting.folder import ExportFolder, filling
 from pknd.exporting.layout import Exported, chosen, described, place_of
 from pknd.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
 from pknd.exporting.site.pages import Attachment, Entry, Pages
@@ -74,14 +74,18 @@ class SiteExport:
         async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
             yield progress
         renderer = Renderer(seconds=_RENDER_SECONDS)
-        try:
-            for done, (cid, entry) in enumerate(self._entries.items(), 1):
-                html = await self._content(cid, folder, renderer)
-                await asyncio.to_thread(self._write_page, cid, html, folder, pages)
-                yield Progress(done, len(self._entries), entry.title)
-        finally:
-            await renderer.close()
-        await asyncio.to_thread(self._finish, folder, pages)
+        async with filling(folder):
+            if not folder.generated(SEARCH_INDEX):
+                # It marks the folder as a site, also after an interruption.
+                await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
+            try:
+                for done, (cid, entry) in enumerate(self._entries.items(), 1):
+                    html = await self._content(cid, folder, renderer)
+                    await asyncio.to_thread(self._write_page, cid, html, folder, pages)
+                    yield Progress(done, len(self._entries), entry.title)
+            finally:
+                await renderer.close()
+            await asyncio.to_thread(self._write_lists, folder, pages)
         yield folder.summary(len(self._entries), self._absent.missing.values())
 
     def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> Pages:
@@ -186,14 +190,13 @@ class SiteExport:
 
         return cleaned(html, find, content="")
 
-    def _finish(self, folder: ExportFolder, pages: Pages) -> None:
+    def _write_lists(self, folder: ExportFolder, pages: Pages) -> None:
         view, base, now = self._view, self._base, self._env.now()
         author = view.names.get(view.me, "")
         feed = AtomFeed(base or did_key(view.me), self._title, author, self._feed, base and base + FEED, base)
         folder.write(FEED, None, atom_text(feed, now=now), time=now)
         for path, content in pages.others():
             folder.write(path, None, content, time=now)
-        folder.finish()
 
 
 def _site_folder(path: str) -> ExportFolder:
