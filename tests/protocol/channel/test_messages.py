@@ -233,3 +233,9 @@ def test_any_frame_decodes_or_raises_the_remote_error(frame: bytes, stage: Stage
         decode_message(frame, stage)
     except ChannelError as error:
         assert error.reason
+
+
+def test_the_end_of_a_comparison_spends_no_bytes_on_empty_fields() -> None:
+    fields = decode(encode_message(m.Envelope(m.Lacks(1, (), ()))), most_bytes=LARGEST_MESSAGE)
+    assert isinstance(fields, dict)
+    assert all(fields.values())

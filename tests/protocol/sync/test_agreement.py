@@ -95,7 +95,7 @@ def test_records_that_were_refused_here_are_left_out_once_another_peer_brought_t
 
 
 def test_friends_of_one_horizon_share_a_want_and_a_stranger_has_another() -> None:
-    shared = Shared(Horizon(ANN, {ANN: 0, BEN: 1, CAT: 1}, blocked=frozenset({CAT})), {})
+    shared = Shared(Horizon(ANN, {ANN: 0, BEN: 1, CAT: 1}, blocked=frozenset({CAT})), CIRCLE)
     assert shared.wanted_from(EVE).keys() == {ANN, EVE}
     friends = shared.wanted_from(BEN)
     assert friends.keys() == {ANN, BEN}
