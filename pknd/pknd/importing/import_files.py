@@ -52,7 +52,7 @@ BATCH = 256
 While one is written the next is made. That is a gain because writing takes few statements: were there one a
 record, the two threads would hinder each other in Python more than they gain.
 """
-BATCH_BYTES = 32 * 1024 * 1024
+BATCH_BYTES = 6 * 1024 * 1024
 MOST_FILES = 1_000_000
 
 
