@@ -116,12 +116,18 @@ class Listener:
     def stop_listening(self) -> None:
         """Let nobody in any more."""
         for server in self._servers:
-            server.close()
+            loop = server.get_loop()
+            for listening in server.sockets:
+                loop.remove_reader(listening)
+            # asyncio leaks a connection that it accepted in the turn in which its server closes.
+            loop.call_soon(server.close)
         self._servers.clear()
 
     async def stop(self) -> None:
         """End what is left of all connections."""
         self.stop_listening()
+        # A task that is cancelled before it began would not close its connection.
+        await asyncio.sleep(0)
         for task in list(self._tasks):
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -139,7 +145,7 @@ class Listener:
         """A connection was accepted; nothing was read from it yet."""
         peer = transport.get_extra_info("peername") or ("unknown", 0)
         address = str(peer[0]).removeprefix("::ffff:")
-        reason = self._arrivals.enter(address, self._clock())
+        reason = self._arrivals.enter(address, self._clock()) if self._servers else "stopping"
         if reason is not None:
             log.event("channel.refused", LogLevel.DEBUG, address=address, port=int(peer[1]), reason=reason)
             transport.abort()
