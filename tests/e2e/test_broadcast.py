@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from itertools import combinations
@@ -40,6 +41,10 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
         return await take(intake, blocks, *rules)
 
     monkeypatch.setattr(Intake, "take", noted)
+    # All daemons share one event loop, so each has a part of a machine's speed. With the real clock a slow
+    # machine would make them ask for records that are on their way.
+    began = time.time()
+    monkeypatch.setattr(Inside, "now", lambda _: int((began + (time.time() - began) / len(PEOPLE)) * 1000))
     people = [Inside(name, tmp_path) for name in PEOPLE]
     async with AsyncExitStack() as stack:
         daemons = [await stack.enter_async_context(person.running()) for person in people]
