@@ -60,7 +60,7 @@ def atom_text(feed: AtomFeed, *, now: int) -> bytes:
     root = Element("feed", xmlns=_SPACE)
     _add(root, "id", feed.id)
     _add(root, "title", feed.title)
-    _add(root, "updated", _stamp(max((one.updated for one in feed.entries), default=now)))
+    _add(root, "updated", timestamp(max((one.updated for one in feed.entries), default=now)))
     _add(SubElement(root, "author"), "name", feed.author or "Unknown")
     _links(root, [("self", feed.url), ("alternate", feed.site)])
     for one in feed.entries:
@@ -74,8 +74,8 @@ def _entry(entry: Element, one: AtomEntry) -> None:
         entry.set(_LANG, one.lang)
     _add(entry, "id", one.id)
     _add(entry, "title", one.title or "Untitled")
-    _add(entry, "updated", _stamp(one.updated))
-    _add(entry, "published", _stamp(one.published))
+    _add(entry, "updated", timestamp(one.updated))
+    _add(entry, "published", timestamp(one.published))
     author = SubElement(entry, "author")
     _add(author, "name", one.author or "Unknown")
     if one.uri:
@@ -106,5 +106,6 @@ def _clean(text: str) -> str:
     return _NOT_IN_XML.sub("\ufffd", text)
 
 
-def _stamp(time: int) -> str:
+def timestamp(time: int) -> str:
+    """Write ms since 1970 as RFC 3339, which ends with the year 9999."""
     return datetime.fromtimestamp(min(time, _LATEST_MS) / 1000, UTC).isoformat(timespec="seconds")

@@ -5,16 +5,15 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from importlib.resources import files
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from pknd.exporting.atom import timestamp
 from pknd.exporting.site.addresses import SEARCH_INDEX, Slugs
 from pknd.sizes import format_size
 
 PER_PAGE = 100
-_LATEST_MS = 253_402_300_799_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,4 +92,4 @@ class Pages:
 
 
 def _day(time: int) -> str:
-    return datetime.fromtimestamp(min(time, _LATEST_MS) / 1000, UTC).date().isoformat()
+    return timestamp(time).partition("T")[0]
