@@ -10,7 +10,6 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException, HTTPResponse, IncompleteRead
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlencode
@@ -19,8 +18,10 @@ from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion
 from pkn_cli.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
 from pkn_cli.home import control_socket
 from pkn_cli.process import daemon_process
+from pkn_cli.reply import Reply
 from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket, check_folder, check_peer
+from pkn_protocol.http_heads import BadReply, request_head
 
 JsonObject = dict[str, Any]
 Parameters = Sequence[tuple[str, str]]
@@ -61,17 +62,14 @@ class Content:
     missing.
     """
 
-    def __init__(
-        self, response: HTTPResponse, guard: Guard, why_not: Callable[[int], Failure | None]
-    ) -> None:
+    def __init__(self, response: Reply, guard: Guard, why_not: Callable[[int], Failure | None]) -> None:
         self._response = response
         self._guard = guard
         self._why_not = why_not
-        length = response.getheader("Content-Length") or ""
-        if not (length.isascii() and length.isdigit()):
+        if response.length is None:
             raise Failure("bad-answer", "pknd did not say how large the content is")
-        self.size = int(length)
-        self.media_type = response.headers.get_content_type()
+        self.size = response.length
+        self.media_type = response.headers.get("content-type", "text/plain").partition(";")[0].strip().lower()
 
     def pieces(self) -> Iterator[bytes]:
         """Yield the bytes.
@@ -95,12 +93,10 @@ class Content:
     def _piece(self) -> bytes:
         """Return the next bytes; none at the end, or after the transfer broke off."""
         try:
-            return self._response.read(_PIECE_BYTES)
+            return self._response.body.read1(_PIECE_BYTES)
         except TimeoutError as error:
             raise _too_slow(STREAM_SECONDS) from error
-        except IncompleteRead as error:
-            return error.partial
-        except (HTTPException, ConnectionError):
+        except (BadReply, ConnectionError):
             return b""
         finally:
             self._guard.progressed()
@@ -156,7 +152,7 @@ class ControlClient:
                 guard.close()
             while True:
                 with _explained(seconds, guard):
-                    line = response.readline(_REPLY_BYTES)
+                    line = response.body.readline(_REPLY_BYTES)
                     if guard.gave_up:
                         raise guard.failure()
                 guard.progressed()
@@ -194,13 +190,13 @@ class ControlClient:
         body: JsonObject | None,
         seconds: float | None,
         headers: Mapping[str, str] | None = None,
-    ) -> Iterator[tuple[HTTPResponse, Guard]]:
+    ) -> Iterator[tuple[Reply, Guard]]:
         """Open the reply to a request, its body unread. Exceptions of the reader pass through unchanged."""
+        target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
+        data = b"" if body is None else json.dumps(body).encode("ascii")
+        headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
         connection = self._connection(seconds)
         guard = Guard(self._answers, connection.give_up, self._not_answering)
-        target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
-        data = None if body is None else json.dumps(body).encode("ascii")
-        headers = {**(headers or {}), **({} if data is None else {"Content-Type": "application/json"})}
         try:
             with _explained(seconds, guard):
                 try:
@@ -209,21 +205,14 @@ class ControlClient:
                     # The daemon accepts no connections, and the queue of the socket is full.
                     raise self._not_answering() from error
                 guard.start()
-                try:
-                    connection.request(method, target, data, headers)
-                except (BrokenPipeError, ConnectionResetError):
-                    # The daemon refused the request before it read all of it. Its reply says why.
-                    if connection.sock is None:
-                        raise
-                response = connection.getresponse()
+                response = connection.exchange(method, target, headers, data)
                 refused = _refused(response) if response.status >= HTTPStatus.BAD_REQUEST else None
             if refused is None or refused.code != ErrorCode.STORE_DAMAGED:
-                for problem in (response.getheader(PROBLEMS_HEADER) or "").split():
+                for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():
                     self._warn(unquote(problem))
             if refused is not None:
                 raise refused
-            with response:
-                yield response, guard
+            yield response, guard
         finally:
             guard.close()
             connection.close()
@@ -235,11 +224,11 @@ class ControlClient:
         """Tell whether the daemon answers any request. An error reply counts too."""
         connection = self._connection(PROBE_SECONDS)
         try:
-            connection.request("GET", "/v1/")
-            connection.getresponse().read()
+            connection.connect()
+            connection.exchange("GET", "/v1/", {}, b"").body.read()
         except (TimeoutError, BlockingIOError):
             return False
-        except (HTTPException, OSError, Failure):
+        except (BadReply, OSError, Failure):
             # The daemon is ending, which the waiting request notices by itself.
             return True
         finally:
@@ -263,7 +252,7 @@ def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
         yield
     except TimeoutError as error:
         raise _too_slow(seconds) from error
-    except (HTTPException, ConnectionError) as error:
+    except (BadReply, ConnectionError) as error:
         if guard.gave_up:
             raise guard.failure() from error
         raise Failure(
@@ -271,11 +260,12 @@ def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
         ) from error
 
 
-class _Connection(HTTPConnection):
+class _Connection:
     """HTTP connection over the Unix socket, after both safety checks of the control API."""
 
     def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
-        super().__init__("pkn", timeout=_CONNECT_SECONDS)
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._incoming = self._socket.makefile("rb")
         self._home = home
         self._path = path
         self._start_hint = start_hint
@@ -293,15 +283,10 @@ class _Connection(HTTPConnection):
                 is_link=not stat.S_ISDIR(about.st_mode),
                 user_id=user,
             )
-            opened = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            try:
-                opened.settimeout(_CONNECT_SECONDS)
-                opened.connect(str(self._path))
-                check_peer(sys.platform, opened.getsockopt, user)
-                opened.settimeout(self._seconds)
-            except BaseException:
-                opened.close()
-                raise
+            self._socket.settimeout(_CONNECT_SECONDS)
+            self._socket.connect(str(self._path))
+            check_peer(sys.platform, self._socket.getsockopt, user)
+            self._socket.settimeout(self._seconds)
         except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
             if daemon_process(self._home) is not None:
                 raise Starting() from error
@@ -314,18 +299,28 @@ class _Connection(HTTPConnection):
             raise Failure(
                 "unsafe-socket", f"you may not open {self._path}", "name your own home with --home"
             ) from error
-        self.sock = opened
+
+    def exchange(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
+        head = request_head(method, target, {**headers, "Content-Length": str(len(body))})
+        # The daemon may refuse a request before it has read all of it. Its reply says why.
+        with suppress(BrokenPipeError, ConnectionResetError):
+            self._socket.sendall(head + body)
+        return Reply(self._incoming)
+
+    def close(self) -> None:
+        self._incoming.close()
+        self._socket.close()
 
     def give_up(self) -> None:
         """End the wait for a reply. Any thread may call this."""
         with suppress(OSError):
-            self.sock.shutdown(socket.SHUT_RDWR)
+            self._socket.shutdown(socket.SHUT_RDWR)
 
 
-def _read(response: HTTPResponse) -> bytes:
+def _read(response: Reply) -> bytes:
     if response.length is None or response.length > _REPLY_BYTES:
         raise Failure("bad-answer", f"pknd sent an answer larger than {_REPLY_BYTES} bytes")
-    return response.read()
+    return response.body.read()
 
 
 def _parsed(data: bytes) -> JsonObject:
@@ -342,7 +337,7 @@ def _parsed(data: bytes) -> JsonObject:
     return value
 
 
-def _refused(response: HTTPResponse) -> Failure:
+def _refused(response: Reply) -> Failure:
     try:
         return failure_of(_parsed(_read(response)).get("error"))
     except Failure:

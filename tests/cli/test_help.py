@@ -110,7 +110,7 @@ def test_help_of_all_loads_no_command() -> None:
         "import sys\nfrom pkn_cli.root import pkn\n"
         "try: pkn.main(['--help'])\nexcept SystemExit: pass\n"
         "loaded = [name for name in sys.modules if name.startswith('pkn_cli.commands.')]\n"
-        "sys.exit(f'loaded {loaded}' if loaded or 'http.client' in sys.modules else 0)"
+        "sys.exit(f'loaded {loaded}' if loaded or 'socket' in sys.modules else 0)"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

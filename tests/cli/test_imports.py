@@ -20,7 +20,7 @@ from tests.cli.shapes import HIT
 FORBIDDEN = {
     *("aiohttp", "asyncio", "sqlite3", "sqlite_utils", "zeroconf", "cryptography", "yaml"),
     *("nacl", "cbor2", "base58", "mnemonic", "Stemmer", "puremagic", "tomlkit", "tomllib"),
-    *("rich", "tabulate", "wcwidth", "platformdirs", "importlib.metadata"),
+    *("rich", "tabulate", "wcwidth", "platformdirs", "importlib.metadata", "http.client", "email", "ssl"),
     *("subprocess", "tempfile", "unittest", "logging", "multiprocessing", "concurrent.futures", "difflib"),
     *("pkn_protocol.control.items", "pkn_protocol.control.people", "pkn_protocol.control.status"),
     *("pknd", "pkn_protocol.records", "pkn_protocol.text", "pkn_protocol.sync", "pkn_protocol.channel"),

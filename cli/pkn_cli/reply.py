@@ -1,0 +1,55 @@
+"""Reader of one HTTP reply of the daemon."""
+
+from __future__ import annotations
+
+import io
+from typing import Any
+
+from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, number
+
+_HEAD_BYTES = 64 * 1024
+
+
+class Reply(ReplyHead):
+    """Reply whose head has been read. A stream has no `length`.
+
+    The constructor and reads of `body` raise BadReply, and the errors of `connection`.
+    """
+
+    def __init__(self, connection: io.BufferedReader) -> None:
+        head = b""
+        while not head.endswith(HEAD_END):
+            if not (line := connection.readline(_HEAD_BYTES - len(head))):
+                raise BadReply("the head has no end")
+            head += line
+        super().__init__(head.removesuffix(HEAD_END))
+        self.body = io.BufferedReader(_Body(connection, self.length))
+
+
+class _Body(io.RawIOBase):
+    """Body of `length` bytes, or else in chunks."""
+
+    def __init__(self, connection: io.BufferedReader, length: int | None) -> None:
+        self._connection = connection
+        self._left = length or 0
+        self._more_chunks = length is None
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        if not self._left and self._more_chunks:
+            # An empty line ends the chunk before. A daemon that stops may leave out the last, empty chunk.
+            self._left = number(self._line() or self._line() or "0", 16)
+            self._more_chunks = self._left > 0
+        if not self._left:
+            return 0
+        piece = self._connection.read1(min(len(buffer), self._left))
+        if not piece:
+            raise BadReply("the body ends early")
+        buffer[: len(piece)] = piece
+        self._left -= len(piece)
+        return len(piece)
+
+    def _line(self) -> str:
+        return self._connection.readline(_HEAD_BYTES).decode("latin-1").strip()
