@@ -11,9 +11,9 @@ import re
 import ssl
 import threading
 from collections.abc import Callable, Iterator
-from http.client import HTTPResponse
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.http_heads import BadReply, ReplyHead
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.records.walk import BadBlock
@@ -22,7 +22,7 @@ from pknd.channel.blocks import token_text
 from pknd.channel.lanes import Lanes
 from pknd.channel.limits import PIECE_BYTES, Limits
 from pknd.channel.peer_link import LinkClosed, SourceBusy
-from pknd.channel.pinned import BadAnswer, BlockSource, Idle, PinnedConnection, WrongCertificate
+from pknd.channel.pinned import BlockSource, Idle, PinnedConnection, WrongCertificate
 from pknd.channel.receiving import InMemory, Receiving
 from pknd.channel.tls import client_context
 
@@ -232,7 +232,7 @@ class _Transfer:
                 raise BadBlock(f"a block longer than the {self._most_bytes} bytes that were announced")
             self._into.take(buffer[:count])
 
-    def _begins_right(self, answer: HTTPResponse) -> int | None:
+    def _begins_right(self, answer: ReplyHead) -> int | None:
         """Check status and range against what was asked; the block's length (0: not said), None where there
         is no block. What is there is cleared where the peer begins anew."""
         into, status = self._into, answer.status
@@ -245,7 +245,7 @@ class _Transfer:
             into.clear()
             raise _BrokenOff("the range is beyond the block")
         if status == 206:
-            found = _CONTENT_RANGE.fullmatch(answer.headers.get("Content-Range", ""))
+            found = _CONTENT_RANGE.fullmatch(answer.headers.get("content-range", ""))
             if found is None or int(found[1]) != into.length or int(found[2]) + 1 != int(found[3]):
                 raise BadBlock("another range than was asked for")
             length = int(found[3])
@@ -275,7 +275,7 @@ def _failures(*, reused: bool = False) -> Iterator[None]:
         if reused:
             raise _Stale from error
         raise _BrokenOff(type(error).__name__) from error
-    except BadAnswer as error:
+    except BadReply as error:
         raise LinkClosed(f"blocks cannot be had: {error}") from error
     except OSError as error:
         raise LinkClosed(f"blocks cannot be had: {error.strerror or error}") from error

@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import io
-import math
 import socket
 import ssl
+import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import CancelledError, Future
 from dataclasses import dataclass, field
 from hashlib import sha256
-from http.client import HTTPConnection, HTTPException, HTTPResponse
-from typing import cast
 
+from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, request_head
 from pknd.channel.limits import Limits
 
 _IDLE_SECONDS = 30.0
@@ -45,10 +43,6 @@ class WrongCertificate(Exception):
     """Somebody else answers there: nothing was sent."""
 
 
-class BadAnswer(Exception):
-    """Not an answer that this protocol has."""
-
-
 class PinnedConnection:
     """One TLS connection to a source; the token goes to its certificate alone.
 
@@ -61,59 +55,45 @@ class PinnedConnection:
         self.was_used = False
         self._context = context
         self._limits = limits
-        self._http = HTTPConnection(source.host, source.port)
-        self._http.response_class = _Answer
-        self._http.auto_open = 0
+        self._tls: ssl.SSLSocket | None = None
         self._abortable: socket.socket | None = None
         self._opening: Future[socket.socket] | None = None
         self._aborted = False
-        self._answer: _Answer | None = None
+        self._body: _Body | None = None
 
     @property
     def is_reusable(self) -> bool:
         """Whether the last answer was read to its end and another request may follow."""
-        answer = self._answer
-        read = answer is not None and answer.isclosed() and not answer.will_close
-        return read and self._http.sock is not None and not self._aborted
+        return self._body is not None and self._body.frees_connection and not self._aborted
 
-    def ask(self, path: str, headers: Mapping[str, str]) -> HTTPResponse:
+    def ask(self, path: str, headers: Mapping[str, str]) -> ReplyHead:
         """Send a request; the answer up to its body.
 
         Raises:
-            WrongCertificate, BadAnswer, OSError.
+            WrongCertificate, BadReply, OSError.
         """
-        if self._http.sock is None:
-            self._http.sock = self._connected()
-        self._answer = None
-        self._http.putrequest("GET", path, skip_accept_encoding=True)
-        for name, value in headers.items():
-            self._http.putheader(name, value)
-        self._http.endheaders()
+        if self._tls is None:
+            self._tls = self._connected()
+        self._body = None
+        self._tls.sendall(request_head("GET", path, headers))
         self.was_used = True
-        with _bad_answers():
-            self._answer = cast("_Answer", self._http.getresponse())
-        if "Transfer-Encoding" in self._answer.headers or "Content-Encoding" in self._answer.headers:
-            raise BadAnswer("an encoding that was not asked for")
-        if self._answer.length == 0:
-            # Only an answer that was read leaves the connection free for the next request.
-            self._answer.read()
-        return self._answer
+        head, beginning = _read_head(self._tls)
+        if "transfer-encoding" in head.headers or "content-encoding" in head.headers:
+            raise BadReply("an encoding that was not asked for")
+        self._body = _Body(self._tls, head, beginning)
+        return head
 
     def read_into(self, buffer: memoryview) -> int:
         """The next bytes of the body: as many as fit, or as came in a quarter of a second; 0 at its end.
 
         What came before an error is handed over, and the error raised at the next call.
         """
-        if self._answer is None:
-            return 0
-        self._answer.begin_piece()
-        with _bad_answers():
-            return self._answer.readinto(buffer)
+        return 0 if self._body is None else self._body.read_into(buffer)
 
     def close(self) -> None:
-        if self._answer is not None:
-            self._answer.close()
-        self._http.close()
+        self._body = None
+        if self._tls is not None:
+            self._tls.close()
 
     def abort(self) -> None:
         """From another thread: whatever waits on the socket ends. The descriptor stays open until `close`."""
@@ -180,72 +160,51 @@ class PinnedConnection:
             raise ConnectionAbortedError("given up")
 
 
-class _Answer(HTTPResponse):
-    """Takes only so much for status line and headers: the library would take some megabytes."""
-
-    def __init__(self, sock: socket.socket, debuglevel: int = 0, method: str | None = None) -> None:
-        super().__init__(sock, debuglevel, method)
-        self._bounded = _Bounded(self.fp.detach())
-        self.fp = io.BufferedReader(self._bounded)
-
-    def begin(self) -> None:
-        super().begin()
-        self._bounded.left = None
-
-    def begin_piece(self) -> None:
-        self._bounded.begin_piece()
+def _read_head(tls: ssl.SSLSocket) -> tuple[ReplyHead, bytes]:
+    """Return the head of a reply, and the bytes of its body that came with it."""
+    data = b""
+    while HEAD_END not in data:
+        if len(data) == _MOST_HEAD_BYTES:
+            raise BadReply("headers that are too long")
+        if not (piece := tls.recv(_MOST_HEAD_BYTES - len(data))):
+            raise ConnectionResetError("closed without an answer")
+        data += piece
+    head, _, beginning = data.partition(HEAD_END)
+    return ReplyHead(head), beginning
 
 
-class _Bounded(io.RawIOBase):
-    """What comes over a connection, of which so much may still be read; None: all. A piece does not wait for
-    more once it has something and a quarter of a second is over: a slow sender is seen to send."""
+class _Body:
+    """Body of a reply. Without a stated length it ends with the connection."""
 
-    def __init__(self, raw: io.RawIOBase) -> None:
-        self.left: int | None = _MOST_HEAD_BYTES
-        self._raw = raw
-        self._has_some = False
-        self._ends = math.inf
+    def __init__(self, tls: ssl.SSLSocket, head: ReplyHead, beginning: bytes) -> None:
+        self._tls = tls
+        self._keeps_alive = head.keeps_alive
+        self._beginning = beginning
+        self._left = sys.maxsize if head.length is None else head.length
         self._error: OSError | None = None
 
-    def begin_piece(self) -> None:
-        self._has_some = False
-        self._ends = time.monotonic() + _PIECE_SECONDS
+    @property
+    def frees_connection(self) -> bool:
+        return self._keeps_alive and not self._left and not self._beginning
 
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: memoryview) -> int | None:  # type: ignore[override]
+    def read_into(self, buffer: memoryview) -> int:
         if self._error is not None:
             raise self._error
-        if self._has_some and time.monotonic() >= self._ends:
-            return None
+        wanted = min(len(buffer), self._left)
+        filled = min(len(self._beginning), wanted)
+        buffer[:filled], self._beginning = self._beginning[:filled], self._beginning[filled:]
+        ends = time.monotonic() + _PIECE_SECONDS
         try:
-            count = self._raw.readinto(buffer)
+            while filled < wanted and (count := self._tls.recv_into(buffer[filled:], wanted - filled)):
+                filled += count
+                if time.monotonic() >= ends:
+                    break
         except OSError as error:
-            if self.left is not None or not self._has_some:
+            if not filled:
                 raise
             self._error = error
-            return None
-        self._has_some = True
-        if self.left is not None and count:
-            self.left -= count
-            if self.left < 0:
-                raise HTTPException("headers that are too long")
-        return count
-
-    def close(self) -> None:
-        self._raw.close()
-        super().close()
-
-
-@contextlib.contextmanager
-def _bad_answers() -> Iterator[None]:
-    try:
-        yield
-    except HTTPException as error:
-        if isinstance(error, OSError):
-            raise
-        raise BadAnswer(str(error) or type(error).__name__) from error
+        self._left -= filled
+        return filled
 
 
 class Idle:
