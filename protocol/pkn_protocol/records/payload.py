@@ -9,9 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-import nacl.bindings
-import nacl.exceptions
-
+from pkn_protocol.records import xchacha
 from pkn_protocol.records.cbor import BadEncoding, CidLink, decode, encode
 from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_link, checked_list
 from pkn_protocol.records.ids import Cid, dag_cbor_cid, is_raw_cid, is_record_cid
@@ -127,9 +125,7 @@ def seal_chunk(key: bytes, number: int, plaintext: bytes) -> bytes:
     of an original file always gives the same block.
     """
     nonce = number.to_bytes(_NONCE_BYTES, "little")
-    return bytes(
-        nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(plaintext, _CHUNK_DOMAIN, nonce, key)
-    )
+    return xchacha.encrypt(key, nonce, plaintext, _CHUNK_DOMAIN)
 
 
 def open_chunk(key: bytes, number: int, block: bytes) -> bytes:
@@ -140,10 +136,8 @@ def open_chunk(key: bytes, number: int, block: bytes) -> bytes:
     """
     nonce = number.to_bytes(_NONCE_BYTES, "little")
     try:
-        return bytes(
-            nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(block, _CHUNK_DOMAIN, nonce, key)
-        )
-    except (nacl.exceptions.CryptoError, ValueError, TypeError) as error:
+        return xchacha.decrypt(key, nonce, block, _CHUNK_DOMAIN)
+    except (ValueError, TypeError) as error:
         raise BadChunk("a chunk does not open with its payload's key") from error
 
 
