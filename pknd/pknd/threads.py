@@ -24,6 +24,13 @@ def background_threads(count: int, name: str) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(count, name, initializer=stand_back)
 
 
+def usable_cores() -> int:
+    """Count the cores that this process may use, which may be fewer than there are."""
+    if hasattr(os, "sched_getaffinity"):
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
+
+
 def stand_back() -> None:
     """Give the calling thread a lower priority."""
     if sys.platform == "linux":

@@ -14,11 +14,11 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import is_text
-from pknd.authoring.drafts import clipped
 from pknd.authoring.link_targets import linked_items
 from pknd.authoring.publish import given_language
 from pknd.authoring.stated_circles import with_circle
 from pknd.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
+from pknd.capture.excerpts import clipped
 from pknd.capture.files import capture_file
 from pknd.capture.html import title_and_text
 from pknd.capture.links import links_of

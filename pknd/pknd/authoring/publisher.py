@@ -19,7 +19,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.rosters import name_in, named_circles
 from pkn_protocol.text.sketch import Sketch
-from pknd.authoring.drafts import Analysed, analyse_captured, item_body
+from pknd.authoring.analysis import Analysed, analyse_items
+from pknd.authoring.drafts import item_body, wording_of
 from pknd.authoring.media import described
 from pknd.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.authoring.web_pages import with_page, with_page_of
@@ -144,10 +145,6 @@ class Publisher:
         """Add what a recording, a film or a PDF says of itself; blocking, for a thread of the caller."""
         return described(captured, self._media)
 
-    def analyse(self, captured: Sequence[Captured]) -> list[Analysed]:
-        """Read titles and texts; blocking, for a thread of the caller."""
-        return analyse_captured(captured, default_lang=self._config.config.lang)
-
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
         """Make what `write` takes; blocking, for a thread of the caller. `epochs`: keys of the audiences that
         are not public.
@@ -155,7 +152,9 @@ class Publisher:
         Raises:
             CaptureError, DomainError: as `make` and `check_room` do.
         """
-        analysed = self.analyse([self.described(draft.captured) for draft in drafts])
+        analysed = analyse_items(
+            [wording_of(self.described(draft.captured), self.default_lang) for draft in drafts]
+        )
         made = [
             self.make(draft, one, epochs.get(draft.audience))
             for draft, one in zip(drafts, analysed, strict=True)

@@ -15,10 +15,9 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import PDF, analysed_as
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.authoring.drafts import clipped
-from pknd.capture.captured import excerpt_of
 from pknd.capture.changes import reader_of
 from pknd.capture.encodings import decode_page
+from pknd.capture.excerpts import clipped, excerpt_of
 from pknd.capture.html import title_and_text
 from pknd.http_client.client import Answer, HttpClient, Limits, web_address
 from pknd.http_client.failures import TOO_NEAR, FetchError

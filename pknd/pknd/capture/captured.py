@@ -14,7 +14,6 @@ from pknd.errors import DomainError
 ANALYSED_TEXT_BYTES = 4 * 1024 * 1024
 # Own files above this stay where they lie and are referenced (DESIGN: own files are not held twice).
 REFERENCE_ABOVE_BYTES = 1024 * 1024
-EXCERPT_CHARS = 280
 
 
 class CaptureError(DomainError):
@@ -72,22 +71,3 @@ def first_line(text: str, *, strip: str = "") -> str:
     or closes front matter, or is a rule, is no title."""
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
     return next((line for line in lines if line and line not in FENCES), "")
-
-
-def excerpt_of(text: str, title: str) -> str:
-    """The first lines of a text in one, without a heading that repeats the title."""
-    lines: list[str] = []
-    length = 0
-    for line in text.splitlines():
-        plain = line.strip().lstrip("#").strip() if line.lstrip().startswith("#") else line.strip()
-        if not plain or (not lines and plain == title):
-            continue
-        lines.append(plain)
-        length += len(plain) + 1
-        if length > EXCERPT_CHARS:
-            break
-    whole = " ".join(" ".join(lines).split())
-    if len(whole) <= EXCERPT_CHARS:
-        return whole
-    cut = whole.rfind(" ", EXCERPT_CHARS // 2, EXCERPT_CHARS)
-    return whole[: cut if cut > 0 else EXCERPT_CHARS - 1] + "…"

@@ -22,37 +22,31 @@ from pkn_protocol.control.work import (
     PlannedFile,
     Progress,
 )
-from pkn_protocol.records.circles import EpochKey
 from pknd.authoring.places import canonical
-from pknd.authoring.planning import AS_BEFORE, Plan, lacks_links, next_version, plan_file
-from pknd.authoring.publisher import Made, Publisher
+from pknd.authoring.planning import AS_BEFORE, Plan, lacks_links, plan_file
+from pknd.authoring.publisher import Publisher
 from pknd.capture.files import shown
 from pknd.capture.folder import FoundFile
 from pknd.config.file import ConfigFile
 from pknd.environment import Environment
 from pknd.errors import DomainError
+from pknd.importing.analysis_pool import AnalysisPool
+from pknd.importing.batches import BatchWriter
 from pknd.importing.exports import Exports
 from pknd.importing.file_selection import Chosen, ignored_files, walk_of
 from pknd.importing.missing_files import gone_from
 from pknd.importing.older_sources import renew_sources
 from pknd.importing.relinking import LateLinks, items_of, relink
-from pknd.importing.signing_order import signing_order
 from pknd.importing.survey import Survey, begin_survey, failure
 from pknd.importing.unfolded import Unfolded
 from pknd.importing.wide_audiences import left_for
-from pknd.store.imports import begin_import, note_imported
 from pknd.store.sources import describe_sources, move_source, put_sources
+from pknd.threads import over
 from pknd.trust.audiences import audience_label, find_audience, width
-from pknd.trust.circles import PRIVATE, PUBLIC
+from pknd.trust.circles import PRIVATE
 from pknd.trust.view import PeopleView
 
-BATCH = 256
-"""Files captured, signed and stored together: one transaction and one fsync.
-
-While one is written the next is made. That is a gain because writing takes few statements: were there one a
-record, the two threads would hinder each other in Python more than they gain.
-"""
-BATCH_BYTES = 6 * 1024 * 1024
+_READ_AT_ONCE = 128
 MOST_FILES = 1_000_000
 
 
@@ -67,17 +61,6 @@ class _Planned:
     skipped: list[FileNote] = field(default_factory=list)
     left: dict[int, LeftItem] = field(default_factory=dict)
     elsewhere: set[Path] = field(default_factory=set)
-
-
-@dataclass(slots=True)
-class _Written:
-    """Progress of an import. `stored` are numbers of files whose version is on disk."""
-
-    stored: set[int] = field(default_factory=set)
-    failed: dict[int, FailedFile] = field(default_factory=dict)
-    late: list[LateLinks] = field(default_factory=list)
-    notes: list[FileNote] = field(default_factory=list)
-    run: int | None = None
 
 
 class Importer:
@@ -117,10 +100,10 @@ class Importer:
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._publisher.people, request.audience))
         request = await asyncio.to_thread(_respelled, request)
-        unfolded, summary = Unfolded(), None
+        unfolded, pool, summary = Unfolded(), AnalysisPool(), None
         try:
             writing = self._exports.write_out([Path(path) for path in request.paths], unfolded)
-            async with aclosing(writing), aclosing(self._import(request, unfolded, chosen)) as steps:
+            async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
                 async for progress in writing:
                     yield progress
                 async for step in steps:
@@ -129,12 +112,15 @@ class Importer:
                     else:
                         yield unfolded.told(step)
         finally:
-            await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
+            try:
+                await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
+            finally:
+                await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
         if summary is not None:
             yield summary
 
     async def _import(
-        self, request: ImportRequest, unfolded: Unfolded, chosen: Chosen | None
+        self, request: ImportRequest, unfolded: Unfolded, pool: AnalysisPool, chosen: Chosen | None
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         await renew_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         named = [Path(path) for path in request.paths]
@@ -154,21 +140,28 @@ class Importer:
         if chosen is not None:
             survey.keeps, survey.renamed = chosen.keeps, chosen.renamed
         traces = request.keep_metadata or self._publisher.keep_metadata
-        for at in range(0, len(files), BATCH):
-            part = files[at : at + BATCH]
+        for at in range(0, len(files), _READ_AT_ONCE):
+            part = files[at : at + _READ_AT_ONCE]
             await asyncio.to_thread(self._env.store.read_now, partial(survey.read, paths=part))
+            if not request.dry_run:
+                # Processes start while the other files are read.
+                await asyncio.to_thread(pool.expect, survey.new_chars * len(files) // (at + len(part)))
             yield Progress(at + len(part), None, shown(part[-1]))
         if chosen is not None:
             await asyncio.to_thread(_leave_changed, survey, chosen)
         planned = await asyncio.to_thread(self._plan, survey, request)
-        done, linked = _Written(), 0
+        writer = BatchWriter(
+            self._env, self._publisher, pool, survey, planned.new, traces=request.keep_metadata
+        )
+        done, linked = writer.done, 0
         if not request.dry_run:
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             await self._note_same(planned)
-            async for progress in self._write_all(survey, planned, named, done, traces=request.keep_metadata):
-                yield progress
-            late = [*planned.late, *done.late]
+            async with aclosing(writer.write(named)) as steps:
+                async for progress in steps:
+                    yield progress
+            late = [] if done.is_volume_full else [*planned.late, *done.late]
             async for step in relink(self._env, self._publisher, survey, late):
                 linked += step.linked
                 done.notes += [_not_linked(path, error) for path, error in step.failed]
@@ -249,107 +242,6 @@ class Importer:
         if moved or described:
             await self._env.store.write(work)
 
-    async def _write_all(
-        self, survey: Survey, planned: _Planned, roots: Sequence[Path], done: _Written, *, traces: bool
-    ) -> AsyncGenerator[Progress, None]:
-        """Make and store batch after batch. A full volume ends it; what is stored by then stays."""
-        total = len(planned.new)
-        order = await asyncio.to_thread(
-            signing_order, {number: survey.files[number].links for number in planned.new}
-        )
-        writing: asyncio.Future[None] | None = None
-        try:
-            for batch in _batches(order, survey):
-                plans = {number: planned.new[number] for number in batch}
-                epochs = {
-                    name: await self._publisher.epoch(name)
-                    for name in {one.audience for one in plans.values()} - {PUBLIC}
-                }
-                made = await asyncio.to_thread(self._make, survey, plans, epochs, done, traces=traces)
-                if writing is not None:
-                    await writing
-                    yield Progress(len(done.stored), total, shown(planned.new[batch[0]].file.path))
-                if done.run is None and any(one.draft.item is None for one in made.values()):
-                    begin = partial(begin_import, began=self._env.now(), paths=roots)
-                    done.run = await self._env.store.write(begin)
-                writing = asyncio.ensure_future(self._write(made, done))
-            if writing is not None:
-                await writing
-                yield Progress(total, total, "")
-        except DomainError as error:
-            if error.code != ErrorCode.NO_ROOM:
-                raise
-            if writing is not None:
-                await asyncio.gather(writing, return_exceptions=True)
-            for number, plan in planned.new.items():
-                if number not in done.stored and number not in done.failed:
-                    done.failed[number] = failure(plan.file.path, _no_room(error))
-            done.late.clear()
-            planned.late.clear()
-        finally:
-            if writing is not None:
-                # What was handed over is finished, also when nobody listens any more.
-                await asyncio.gather(writing, return_exceptions=True)
-
-    async def _write(self, made: dict[int, Made], done: _Written) -> None:
-        """Store a batch, and note its new items as those of this import."""
-        if not made:
-            return
-        new = [one.record.item_id for one in made.values() if one.draft.item is None]
-        along = None if done.run is None else partial(note_imported, number=done.run, items=new)
-        await self._publisher.write(list(made.values()), along=along)
-        done.stored |= made.keys()
-
-    def _make(
-        self,
-        survey: Survey,
-        plans: dict[int, Plan],
-        epochs: dict[str, EpochKey],
-        done: _Written,
-        *,
-        traces: bool,
-    ) -> dict[int, Made]:
-        """Sign the next versions of some files, each with the links to what is an item by then; blocking."""
-        made: dict[int, Made] = {}
-        files = self._env.store.files
-        captured = {}
-        for number, plan in plans.items():
-            try:
-                one = self._publisher.described(survey.captured(number))
-                path = survey.path(number)
-                is_new_file = plan.source is None and plan.file.path == path
-                captured[number] = survey.folders.filed(path, one) if is_new_file else one
-            except DomainError as error:
-                done.failed[number] = failure(survey.path(number), error)
-
-        def work(db: sqlite3.Connection) -> None:
-            lang = self._publisher.default_lang
-            drafts = {
-                number: next_version(db, files, plans[number], one, default_lang=lang)
-                for number, one in captured.items()
-            }
-            analysed = self._publisher.analyse([draft.captured for draft, _ in drafts.values()])
-            for (number, (draft, note)), read in zip(drafts.items(), analysed, strict=True):
-                path = plans[number].file.path
-                links = items_of(survey, number)
-                try:
-                    draft = replace(draft, links=links, traces=traces)
-                    one = self._publisher.make(draft, read, epochs.get(draft.audience))
-                except DomainError as error:
-                    done.failed[number] = failure(path, error)
-                    continue
-                if len(links) < len(survey.files[number].links):
-                    done.late.append(LateLinks(number, unchanged=False))
-                    survey.keep(number, captured[number])
-                survey.items[number] = one.record.item_id
-                made[number] = one
-                if note is not None:
-                    done.notes.append(FileNote(shown(path), note))
-
-        self._env.store.read_now(work)
-        self._publisher.check_room(list(made.values()))
-        return made
-
 
 def _leave_changed(survey: Survey, chosen: Chosen) -> None:
     postponed = chosen.postponed()
@@ -363,18 +255,6 @@ def _respelled(request: ImportRequest) -> ImportRequest:
     paths = dict.fromkeys(str(canonical(Path(path))) for path in request.paths)
     also = tuple(str(canonical(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=also)
-
-
-def _batches(order: Sequence[int], survey: Survey) -> list[list[int]]:
-    batches: list[list[int]] = []
-    size = BATCH_BYTES
-    for number in order:
-        if size >= BATCH_BYTES or len(batches[-1]) >= BATCH:
-            batches.append([])
-            size = 0
-        batches[-1].append(number)
-        size += survey.files[number].size
-    return batches
 
 
 def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:
@@ -411,11 +291,6 @@ def _files(new: dict[int, Plan], people: PeopleView) -> tuple[PlannedFile, ...]:
         PlannedFile(shown(one.file.path), audience_label(people, one.audience), one.why)
         for one in new.values()
     )
-
-
-def _no_room(error: DomainError) -> DomainError:
-    """Word the error for each file that was not imported."""
-    return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
 
 
 def _not_linked(path: Path, error: DomainError) -> FileNote:

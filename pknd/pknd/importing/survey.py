@@ -85,6 +85,8 @@ class Survey:
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
     folders: VaultFolders = field(default_factory=VaultFolders)
+    new_chars: int = 0
+    """Length of all new or changed texts that were read."""
     _taken: set[Path] = field(default_factory=set)
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_elsewhere: dict[int, str] = field(default_factory=dict)
@@ -135,6 +137,7 @@ class Survey:
                 one.before = audience_of_source(db, source)
             if source is None or source.digest != file.digest:
                 self.keep(number, captured)
+                self.new_chars += len(captured.text or "")
 
     def _renamed(self, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""

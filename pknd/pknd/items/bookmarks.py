@@ -11,7 +11,8 @@ from pkn_protocol.control.bookmarks import Bookmark, BookmarkFilter, Bookmarks, 
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import address_of
-from pknd.capture.captured import ItemKind, excerpt_of
+from pknd.capture.captured import ItemKind
+from pknd.capture.excerpts import excerpt_of
 from pknd.capture.tags import clean_tags
 from pknd.contents.content import read_text
 from pknd.items.remarks import named, tags_of

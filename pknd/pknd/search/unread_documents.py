@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.believed import PDF
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import IndexedText, plain_terms, terms_of, text_stems, without_sketch
+from pkn_protocol.search.documents import plain_terms, terms_of, text_stems, without_sketch
+from pkn_protocol.text.indexed import IndexedText
 from pknd.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.capture.html import seen_text
 from pknd.contents.content import read_text
@@ -146,7 +147,7 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
     vocabulary.put(
         db,
         (
-            (one.document.doc, one.document.record, () if one.text is None else one.text.words)
+            (one.document.doc, one.document.record, "" if one.text is None else one.text.words)
             for one in due
             if not one.anew and (one.text is not None or one.document.plain)
         ),

@@ -15,6 +15,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.signing import Signed, verify
 from pknd import log
 from pknd.sync import signature_process
+from pknd.threads import usable_cores
 
 FEWEST = 64
 """Fewer are verified sooner than they are handed over, and none of these starts a process."""
@@ -44,7 +45,7 @@ class Signatures:
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
         self._ready = False
-        self._alone = (processors or _processors()) < 2
+        self._alone = (processors or usable_cores()) < 2
         self._patience_s = patience_s
         self._clock = clock
         self._command = command
@@ -193,10 +194,3 @@ class Signatures:
                 with contextlib.suppress(OSError):
                     pipe.close()
         process.wait()
-
-
-def _processors() -> int:
-    """How many this process may use, which may be fewer than there are."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1

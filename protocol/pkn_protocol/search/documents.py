@@ -6,7 +6,7 @@ An asker scores every answer by this and never by what the answerer claims.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
@@ -15,9 +15,9 @@ from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.names import best_name, name_score, names_of, naming_terms
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
-from pkn_protocol.text.analysis import ANALYSER, analyse
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.indexed import IndexedText, stems_for_index
 from pkn_protocol.text.sketch import (
-    CLASS_OF_COUNT,
     BadSketch,
     Sketch,
     decode_sketch,
@@ -88,14 +88,6 @@ def plain_terms(record: Record, text: Sketch | None = None) -> Terms:
     return Terms(classes, length_of(length, extra))
 
 
-@dataclass(frozen=True, slots=True)
-class IndexedText(Sketch):
-    """All stems of a text for the local index: a sketch of any size. `words` are those that it is found by
-    their beginnings."""
-
-    words: Collection[str] = ()
-
-
 def text_stems(item: Item, content: str) -> IndexedText:
     """All stems of an item's text for the local index: a sketch of any size, of more forms of the words.
 
@@ -103,13 +95,6 @@ def text_stems(item: Item, content: str) -> IndexedText:
     """
     analysed, whole = both_stems(item_text(item.title, content, item.url), analysed_as(item))
     return stems_for_index(analysed, whole, listed_words(content))
-
-
-def stems_for_index(analysed: Sequence[int], whole: Sequence[int], words: Collection[str]) -> IndexedText:
-    """The same of a text that was read already: its stems by analysis 1, which say how long it is, and those
-    of `whole_stems`."""
-    classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in Counter(whole).items()}
-    return IndexedText(ANALYSER, length_of_code(length_code(len(analysed))), classes, words)
 
 
 def tag_stems(item: Item) -> list[int]:

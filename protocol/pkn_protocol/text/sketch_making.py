@@ -1,4 +1,4 @@
-"""Many sketches made together: what `sketch_of` and `encode_sketch` give, in a third of the time."""
+"""Many sketches made together: what `make_sketch` gives, in a third of the time."""
 
 from __future__ import annotations
 
@@ -13,12 +13,9 @@ from pkn_protocol.text.sketch import (
     CLASS_BITS,
     CLASS_OF_COUNT,
     MOST_STEMS,
-    Sketch,
-    encode_sketch,
     length_code,
-    length_of_code,
+    make_sketch,
     rice_bits,
-    sketch_of,
 )
 
 FEWEST_TOGETHER = 8
@@ -31,9 +28,9 @@ _MOST_BITS = 57
 """An entry of this length lies within one window wherever in a byte it begins."""
 
 
-def make_sketches(texts: Sequence[Sequence[int]]) -> list[tuple[Sketch, bytes]]:
-    """The sketches of texts whose stems are given, and their encodings: see `make_sketch`."""
-    made: list[tuple[Sketch, bytes]] = []
+def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
+    """The encoded sketches of texts whose stems are given: see `make_sketch`."""
+    made: list[bytes] = []
     part: list[Sequence[int]] = []
     size = 0
     for stems in texts:
@@ -45,14 +42,9 @@ def make_sketches(texts: Sequence[Sequence[int]]) -> list[tuple[Sketch, bytes]]:
     return made + _together(part)
 
 
-def _alone(stems: Sequence[int]) -> tuple[Sketch, bytes]:
-    sketch = sketch_of(stems)
-    return sketch, encode_sketch(sketch)
-
-
-def _together(texts: Sequence[Sequence[int]]) -> list[tuple[Sketch, bytes]]:
+def _together(texts: Sequence[Sequence[int]]) -> list[bytes]:
     if len(texts) < FEWEST_TOGETHER:
-        return [_alone(stems) for stems in texts]
+        return [make_sketch(stems) for stems in texts]
     lengths = np.array([len(stems) for stems in texts], dtype=np.int64)
     flat = np.fromiter(chain.from_iterable(texts), dtype=np.int64, count=int(lengths.sum()))
     flat |= np.repeat(np.arange(len(texts), dtype=np.int64) << STEM_BITS, lengths)
@@ -61,21 +53,12 @@ def _together(texts: Sequence[Sequence[int]]) -> list[tuple[Sketch, bytes]]:
     sizes = np.bincount(text, minlength=len(texts))
     kinds = _CLASSES[np.minimum(counts, len(_CLASSES) - 1)]
     packed = _encoded(text, stems, kinds, sizes)
-    ends = np.cumsum(sizes).tolist()
-    all_stems, all_kinds = stems.tolist(), kinds.tolist()
-    made: list[tuple[Sketch, bytes]] = []
-    for number, one in enumerate(texts):
-        bits = packed[number]
-        if bits is None:
-            made.append(_alone(one))
-            continue
-        end = ends[number]
-        begin = end - int(sizes[number])
-        code = length_code(len(one))
-        classes = dict(zip(all_stems[begin:end], all_kinds[begin:end], strict=True))
-        head = bytes((ANALYSER, code)) + len(classes).to_bytes(2, "big")
-        made.append((Sketch(ANALYSER, length_of_code(code), classes), head + bits))
-    return made
+    return [
+        make_sketch(one)
+        if bits is None
+        else bytes((ANALYSER, length_code(len(one)))) + size.to_bytes(2, "big") + bits
+        for one, size, bits in zip(texts, sizes.tolist(), packed, strict=True)
+    ]
 
 
 def _encoded(

@@ -20,7 +20,8 @@ def listed_words(text: str) -> set[str]:
     """The distinct words of a text without accents; none of scripts without spaces."""
     if text.isascii():
         return set(_ASCII_WORD.findall(text.lower()))
-    return {listed_form(word) for word in _WORD.findall(UNSPACED.sub(" ", normalize("NFKC", text)))}
+    found = set(_WORD.findall(UNSPACED.sub(" ", normalize("NFKC", text))))
+    return {word.lower() if word.isascii() else listed_form(word) for word in found}
 
 
 def listed_form(word: str) -> str:

@@ -6,7 +6,8 @@ import pytest
 
 from pkn_protocol.records import limits
 from pkn_protocol.text.sketch import agrees_with_text
-from pknd.authoring.drafts import analyse_captured, analysed_part, item_body
+from pknd.authoring.analysis import analyse_items
+from pknd.authoring.drafts import analysed_part, item_body, wording_of
 from pknd.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
 
 
@@ -21,7 +22,7 @@ from pknd.capture.captured import ANALYSED_TEXT_BYTES, Captured, ItemKind
 )
 def test_a_reader_of_record_and_text_makes_the_same_sketch(title: str, text: str) -> None:
     captured = Captured(ItemKind.NOTE, title, "text/markdown", text=text, data=text.encode())
-    body = item_body(captured, analyse_captured([captured], default_lang="en")[0], payload=None)
+    body = item_body(captured, analyse_items([wording_of(captured, "en")])[0], payload=None)
     assert body.sketch is not None
     assert body.lang is not None
     assert len(body.title.encode()) <= limits.TITLE_BYTES

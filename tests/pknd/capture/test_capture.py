@@ -12,7 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.capture.captured import CaptureError, ItemKind, excerpt_of
+from pknd.capture.captured import CaptureError, ItemKind
+from pknd.capture.excerpts import excerpt_of
 from pknd.capture.files import capture_file
 from pknd.capture.folder import walk
 from pknd.capture.markdown import capture_markdown

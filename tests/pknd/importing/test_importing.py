@@ -12,7 +12,7 @@ import pytest
 from pkn_cli.client import ControlClient
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
-from pknd.importing.import_files import BATCH
+from pknd.importing.batches import BATCH
 from pknd.store.records import Filter, Held, listed
 from pknd.trust.circles import TRUSTED
 from tests.e2e.inside import Inside

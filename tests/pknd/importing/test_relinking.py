@@ -14,7 +14,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
-from pknd.authoring.drafts import Analysed
+from pknd.authoring.analysis import Analysed
 from pknd.authoring.names import Names
 from pknd.authoring.planning import Readers
 from pknd.authoring.publisher import Draft, Made, Publisher

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.authoring.link_targets import named_item
 from pknd.authoring.names import Names
-from pknd.capture.captured import excerpt_of
+from pknd.capture.excerpts import excerpt_of
 from pknd.capture.html import visible_text
 from pknd.contents.content import SHOWN_TEXT_BYTES
 from pknd.environment import Environment

@@ -104,7 +104,7 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     postings = joined([postings_of_sketches(sketched, decoded), postings_of(others)])
     _add(db, heads, postings, whole=[one.rowid for one in documents if one.text is not None])
     vocabulary.put(
-        db, ((one.rowid, one.record, getattr(one.text, "words", ())) for one in documents if not one.plain)
+        db, ((one.rowid, one.record, getattr(one.text, "words", "")) for one in documents if not one.plain)
     )
 
 

@@ -21,10 +21,10 @@ _MOST_READ = 10_000
 """Documents whose words are read for that, the newest first."""
 
 
-def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, Collection[str]]]) -> None:
-    """List the words of documents, given as (number, record, words of its text), with those of title, tags
-    and file name."""
-    rows = [(doc, "\n" + "\n".join(_named(record).union(words))) for doc, record, words in documents]
+def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
+    """List the words of documents, given as (number, record, `IndexedText.words`), with those of title,
+    tags and file name."""
+    rows = [(doc, _listed(record, words)) for doc, record, words in documents]
     if rows:
         # Migrations index documents before there is a table for their words.
         db.executemany("INSERT OR REPLACE INTO document_words (doc, words) VALUES (?, ?)", rows)
@@ -42,6 +42,11 @@ def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collecti
     ):
         counts.update(word.findall(words))
     return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in query_stems(found, langs)}
+
+
+def _listed(record: Record, words: str) -> str:
+    lines = f"\n{words}\n" if words else "\n"
+    return lines[:-1] + "".join([f"\n{word}" for word in _named(record) if f"\n{word}\n" not in lines])
 
 
 def _named(record: Record) -> set[str]:

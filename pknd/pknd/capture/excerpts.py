@@ -1,0 +1,32 @@
+"""Beginnings of texts: the excerpt of an item, and fields cut to their limit."""
+
+from __future__ import annotations
+
+EXCERPT_CHARS = 280
+
+
+def excerpt_of(text: str, title: str) -> str:
+    """The first lines of a text in one, without a heading that repeats the title."""
+    lines: list[str] = []
+    length = 0
+    for line in text.splitlines():
+        plain = line.strip().lstrip("#").strip() if line.lstrip().startswith("#") else line.strip()
+        if not plain or (not lines and plain == title):
+            continue
+        lines.append(plain)
+        length += len(plain) + 1
+        if length > EXCERPT_CHARS:
+            break
+    whole = " ".join(" ".join(lines).split())
+    if len(whole) <= EXCERPT_CHARS:
+        return whole
+    cut = whole.rfind(" ", EXCERPT_CHARS // 2, EXCERPT_CHARS)
+    return whole[: cut if cut > 0 else EXCERPT_CHARS - 1] + "…"
+
+
+def clipped(text: str, most_bytes: int) -> str:
+    """`text` without NUL, cut to at most `most_bytes` of UTF-8 at a character's end."""
+    encoded = text.replace("\0", "").encode("utf-8", errors="replace")
+    if len(encoded) <= most_bytes:
+        return encoded.decode("utf-8")
+    return encoded[:most_bytes].decode("utf-8", errors="ignore")
