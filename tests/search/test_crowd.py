@@ -66,7 +66,6 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
             text_of=lambda *_: None,
             distances=view.distances,
             weights=view.weights,
-            shown=0,
             index=index,
         )
         hits, _ = with_commented(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -16,7 +16,7 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.search.local import LocalHit, local_query, statistics_of
+from pknd.search.local import LocalHit, local_query, passage_of, statistics_of
 from pknd.store.database import open_database
 from pknd.store.index.index import IndexReader, languages
 from pknd.store.ingest import Status, ingest
@@ -70,16 +70,20 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
         assert isinstance(item, Item)
         return CORPORA[item.lang or ""].texts[item.title]
 
-    return local_query(
+    statistics = statistics_of(db, query, index)
+    hits = local_query(
         db,
         query,
-        statistics_of(db, query, index),
+        statistics,
         Filter(now=NOW),
         limit=10,
         text_of=text_of,
         distances={ANNA.author: 1},
         index=index,
     )
+    return [
+        replace(hit, passage=passage_of(db, hit.held, query, statistics, text_of)) for hit in hits[:1]
+    ] + hits[1:]
 
 
 def test_each_language_has_its_notes_and_questions() -> None:

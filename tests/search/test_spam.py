@@ -111,7 +111,6 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
         limit=limit,
         text_of=lambda _db, _held: None,
         distances=NEAR,
-        shown=0,
         index=index,
     )
     return [held.names.get(hit.held.record.id) for hit in hits]

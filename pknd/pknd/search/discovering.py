@@ -132,7 +132,6 @@ class Discovering:
             text_of=lambda _db, _held: None,
             distances=view.distances,
             weights=view.weights,
-            shown=0,
             index=index,
             rank_weights=rank_weights or self._config.config.rank_weights,
         )

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
@@ -55,5 +54,5 @@ def scored_by_texts(
             found.append(hit)
             continue
         left -= size
-        found.append(replace(hit, text_score=score, rank=replace(hit.rank, text=score)))
+        found.append(LocalHit(hit.held, score, hit.passage, hit.confirmed, hit.rank.with_text(score)))
     return found

@@ -124,7 +124,9 @@ def search(
         if len(hits) - behind >= limit or behind >= _MOST_BEHIND:
             break
     hits.sort(key=lambda hit: -hit.rank.score)
-    return [_with_passage(db, hit, query, statistics, text_of) for hit in hits[:limit]]
+    return [
+        replace(hit, passage=passage_of(db, hit.held, query, statistics, text_of)) for hit in hits[:limit]
+    ]
 
 
 def local_query(
@@ -137,15 +139,13 @@ def local_query(
     text_of: TextOf,
     distances: Mapping[AuthorId, int],
     weights: Mapping[AuthorId, float] | None = None,
-    shown: int | None = None,
     index: IndexReader | None = None,
     rank_weights: Weights = DEFAULT_WEIGHTS,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
 ) -> list[LocalHit]:
     """The best documents by final rank, best first, at `wanted.now`: what the user is shown.
 
-    The first `shown` (None: all) and those that equal the last of them have passages, which cost far more
-    than finding the documents. `distances` and `weights` are the reader's (`pkn_protocol.trust.graph`),
+    They have no passages yet. `distances` and `weights` are the reader's (`pkn_protocol.trust.graph`),
     `rank_weights` what each factor counts. `withheld`: documents whose text is withheld, by row.
     Exact: documents are looked at by falling text score until no later one could reach the rank of the last
     hit.
@@ -161,15 +161,7 @@ def local_query(
         vain = is_withheld(db, hit.held, withheld)
         rank = rank_of(db, hit, wanted.now, distances, weights, ratings, rank_weights, asked_in_vain=vain)
         best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, rank))
-    ordered = best.ordered()
-    # Who is shown of equals is decided elsewhere.
-    last = ordered[: limit if shown is None else shown][-1:]
-    return [
-        _with_passage(db, hit, query, statistics, text_of)
-        if last and hit.rank.score >= last[0].rank.score
-        else hit
-        for hit in ordered
-    ]
+    return best.ordered()
 
 
 class _Best:
@@ -297,12 +289,6 @@ def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
         return True
     whole = text is not None and (item.payload is None or item.payload.size <= TEXT_BYTES)
     return False if whole and not isinstance(text, PartialText) else None
-
-
-def _with_passage(
-    db: sqlite3.Connection, hit: LocalHit, query: Query, statistics: Statistics, text_of: TextOf
-) -> LocalHit:
-    return replace(hit, passage=passage_of(db, hit.held, query, statistics, text_of))
 
 
 def passage_of(

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import nsmallest
+from itertools import starmap
 from typing import Any
 
 from pkn_protocol.control.query import (
@@ -14,7 +15,6 @@ from pkn_protocol.control.query import (
     Hit,
     Mark,
     QueryRequest,
-    QueryResult,
     Suggestion,
     Variant,
 )
@@ -25,15 +25,13 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
-from pknd.environment import Environment
 from pknd.items.summaries import Holders, fields_of, summary_of
 from pknd.search.comments import CommentsFound, shown_comments
-from pknd.search.hints import hint_for
 from pknd.search.local import passage_of
 from pknd.search.suggestions import suggestions
 from pknd.search.texts import TextOf
 from pknd.store.records import Filter, Held
-from pknd.trust.view import CurrentView, PeopleView
+from pknd.trust.view import PeopleView
 
 Sources = Mapping[Cid, Collection[DeviceId]]
 """Who answered with what."""
@@ -88,14 +86,16 @@ class Findings:
 
         Many long texts take long to compare, so it is done once, and beside the threads that read.
         """
-        if len(self.ranks) < 2:
-            return self.groups(view, request)
         if self._groups is None or self._groups[0] is not view:
-            self._groups = view, await asyncio.to_thread(self.groups, view, request)
+            return await asyncio.to_thread(self.groups, view, request)
         return self._groups[1]
 
     def groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """The same, found anew; of one query `request` is always the same."""
+        """The same, found anew in the calling thread; of one query `request` is always the same."""
+        self._groups = view, self._compared(view, request)
+        return self._groups[1]
+
+    def _compared(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
         held = {cid for cid, one in self.held.items() if one.rowid}
         old = outdated([one.record for one in self.held.values()], view.near, held)
         shown = []
@@ -120,87 +120,48 @@ class Findings:
 
 
 @dataclass(frozen=True, slots=True)
-class QueryProgress:
-    """How far the asking is: peers there are, asked, and those who answered; ms since it began."""
+class Shown:
+    """The hits of a result, and what may have been `meant` by unknown words."""
 
-    known: int
-    asked: int
-    answered: int
-    elapsed_ms: float
-    complete: bool
+    hits: tuple[Hit, ...]
+    meant: tuple[Suggestion, ...]
 
 
-class Results:
-    def __init__(
-        self,
-        env: Environment,
-        people: CurrentView,
-        holders: Callable[[], Holders],
-    ) -> None:
-        self._env = env
-        self._people = people
-        self._holders = holders
+@dataclass(frozen=True, slots=True)
+class Presenter:
+    """Maker of one result of a query, in a thread that reads."""
 
-    async def result(
-        self,
-        request: QueryRequest,
-        findings: Findings,
-        sources: Sources,
-        asked: QueryProgress,
-        *,
-        final: bool,
-    ) -> QueryResult:
-        """The result so far; the final one says too what may have been meant by unknown words."""
+    request: QueryRequest
+    findings: Findings
+    view: PeopleView
+    holders: Holders
+    sources: Sources
 
-        groups = await findings.grouped(self._people.view, request)
-
-        def work(db: sqlite3.Connection) -> tuple[tuple[Hit, ...], tuple[Suggestion, ...]]:
-            hits = tuple(self._hit(db, findings, group, sources, request) for group in groups)
-            unknown = findings.still_unknown() if final and findings.unknown else ()
-            meant = (
-                suggestions(db, unknown, findings.langs, now=self._env.now(), text_of=findings.text_of)
-                if unknown
-                else ()
-            )
-            return hits, meant
-
-        hits, meant = await self._env.store.read(work)
-        return QueryResult(
-            query=request.query,
-            complete=asked.complete,
-            peers_known=asked.known,
-            peers_asked=asked.asked,
-            peers_answered=asked.answered,
-            elapsed_ms=asked.elapsed_ms,
-            hits=hits,
-            hint=hint_for(findings.query, found=bool(hits)),
-            did_you_mean=meant,
+    def shown(self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool) -> Shown:
+        """Make summaries and passages. Only the final result has suggestions."""
+        findings = self.findings
+        hits = tuple(self._hit(db, group) for group in groups)
+        if not (final and findings.unknown and (unknown := findings.still_unknown())):
+            return Shown(hits, ())
+        return Shown(
+            hits, suggestions(db, unknown, findings.langs, now=findings.wanted.now, text_of=findings.text_of)
         )
 
-    def _hit(
-        self,
-        db: sqlite3.Connection,
-        findings: Findings,
-        group: VariantGroup,
-        sources: Sources,
-        request: QueryRequest,
-    ) -> Hit:
-        cid = group.shown.record.id
-        rank, passage, held = findings.ranks[cid], self._passage(db, findings, cid), findings.held[cid]
+    def _hit(self, db: sqlite3.Connection, group: VariantGroup) -> Hit:
+        findings, cid = self.findings, group.shown.record.id
+        rank, passage, held = findings.ranks[cid], self._passage(db, cid), findings.held[cid]
         comments = findings.comments.get(held.record.item_id, ())
         return Hit(
-            **self._summary(db, findings, cid, sources),
+            **self._summary(db, cid),
             score=rank.score,
             passage=None if passage is None else passage.text,
-            marks=() if passage is None else tuple(Mark(start, end) for start, end in passage.marks),
-            explain=rank.explained() if request.explain else None,
+            marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
+            explain=rank.explained() if self.request.explain else None,
             confirmed=cid in findings.confirmed,
-            remarks=shown_comments(
-                db, held, comments, findings.query, findings.statistics, self._people.view
-            ),
+            remarks=shown_comments(db, held, comments, findings.query, findings.statistics, self.view),
             variants=tuple(
                 Variant(
-                    **self._summary(db, findings, one.record.id, sources),
+                    **self._summary(db, one.record.id),
                     score=findings.ranks[one.record.id].score,
                     likeness=likeness.value,
                 )
@@ -208,18 +169,16 @@ class Results:
             ),
         )
 
-    def _summary(
-        self, db: sqlite3.Connection, findings: Findings, cid: Cid, sources: Sources
-    ) -> dict[str, Any]:
-        summary = summary_of(db, findings.held[cid], self._people.view, self._holders())
-        values = fields_of(summary)
-        found = dict.fromkeys((*summary.sources, *(device.hex() for device in sources.get(cid, ()))))
-        values["sources"] = tuple(found)
+    def _summary(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
+        values = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
+        if answered := self.sources.get(cid):
+            values["sources"] = tuple(dict.fromkeys((*values["sources"], *(one.hex() for one in answered))))
         return values
 
-    def _passage(self, db: sqlite3.Connection, findings: Findings, cid: Cid) -> Passage | None:
-        if cid not in findings.passages:
-            # What came up because those above it turned out to be one text.
-            held, query, statistics = findings.held[cid], findings.query, findings.statistics
-            findings.passages[cid] = passage_of(db, held, query, statistics, findings.text_of)
-        return findings.passages[cid]
+    def _passage(self, db: sqlite3.Connection, cid: Cid) -> Passage | None:
+        found = self.findings
+        if cid not in found.passages:
+            found.passages[cid] = passage_of(
+                db, found.held[cid], found.query, found.statistics, found.text_of
+            )
+        return found.passages[cid]

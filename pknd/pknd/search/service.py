@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
@@ -17,7 +17,7 @@ from pkn_protocol.search.fanout import AskPeer, FanOut, Finished, TopChanged
 from pkn_protocol.search.filters import TypedFilters, split_filters
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query, sent_part
-from pkn_protocol.search.variants import Variants
+from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd import log
 from pknd.channel.network import Network
 from pknd.channel.peer_link import LinkClosed
@@ -28,12 +28,12 @@ from pknd.errors import DomainError
 from pknd.items.summaries import Holders
 from pknd.search.comments import with_commented
 from pknd.search.full_texts import scored_by_texts
-from pknd.search.hints import typed_filters
+from pknd.search.hints import hint_for, typed_filters
 from pknd.search.local import local_query, statistics_of, told_statistics
 from pknd.search.peer_answers import PeerAnswers
 from pknd.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
 from pknd.search.query_filters import wanted_by
-from pknd.search.results import Findings, QueryProgress, Results
+from pknd.search.results import Findings, Presenter, Shown
 from pknd.search.strangers import Strangers
 from pknd.search.suggestions import unknown_words
 from pknd.search.texts import Texts, once_read
@@ -49,6 +49,8 @@ _MOST_SPARE = 60
 """… but at first only so many more than are shown …"""
 _MOST_MATCHES = 4000
 """… and where most of them are, so many at most."""
+_FEW_MATCHES = 100
+"""So many are compared in the thread that read them. More would keep other readers waiting."""
 _ANSWERS_WAITING = 64
 _Inbox: TypeAlias = asyncio.Queue[tuple[DeviceId, list[PeerHit] | None, bool]]
 """Who answered, with what (None: not at all), and whether more may follow."""
@@ -77,7 +79,7 @@ class Queries:
         self._strangers = Strangers()
         texts = Texts(env.store.files)
         self._text_of = texts.of
-        self._results = Results(env, people, holders)
+        self._holders = holders
         self._incoming = PeerAnswers(env, config, people, withheld)
         self._silences: dict[DeviceId, int] = {}
         self._slow: set[DeviceId] = set()
@@ -86,17 +88,17 @@ class Queries:
         """Give a first result from the disk, then one whenever answers change the top; the last one is
         final."""
         began = self._env.monotonic()
-        state = await self._local(request)
+        alone = request.scope is Scope.LOCAL or not self._network.links
+        state, first = await self._local(request, alone=alone)
         fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()})
-        is_local = request.scope is Scope.LOCAL or state.sent is None
-        candidates = [] if is_local else self._candidates(state, request)
+        candidates = [] if alone or state.sent is None else self._candidates(state, request)
         complete = True
         query_id = self._env.random_bytes(16)
         inbox: _Inbox = asyncio.Queue(_ANSWERS_WAITING)
         tasks: dict[DeviceId, asyncio.Task[None]] = {}
         if candidates:
             # Where nobody is asked the final one follows at once.
-            yield QueryUpdate(await self._result(request, state, fan, began), final=False)
+            yield QueryUpdate(await self._result(request, state, fan, began, first), final=False)
         effects = fan.start(candidates, self._env.monotonic() * 1000)
         try:
             while True:
@@ -121,63 +123,81 @@ class Queries:
                 self._silences[device] = self._silences.get(device, 0) + 1
             self._slow -= fan.slow.keys()
             self._slow |= {device for device, slow in fan.slow.items() if slow}
+        last = first if alone or not (fan.asked or state.unknown) else None
         yield QueryUpdate(
-            await self._result(request, state, fan, began, final=True, complete=complete), final=True
+            await self._result(request, state, fan, began, last, final=True, complete=complete), final=True
         )
 
     def _is_in_step(self, device: DeviceId) -> bool:
         peer = self._sync.peers().get(device)
         return peer is not None and peer.in_step.is_set()
 
-    async def _local(self, request: QueryRequest) -> Findings:
-        view, withheld = self._people.view, self._withheld.records
+    async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
+        """Search the own disk. A short result is made in the same call, since each change of thread takes
+        time. It is the final one if this device is `alone` to answer."""
+        view, withheld, holders = self._people.view, self._withheld.records, self._holders()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
 
-        def work(db: sqlite3.Connection) -> Findings:
+        def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
+            return len(groups) >= request.limit or len(found.held) < limit or limit >= _MOST_MATCHES
+
+        def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
             index = IndexReader(db)
             found = self._begun(db, index, request, view, withheld)
             found.text_of, found.variants = text_of, variants
-            hits = local_query(
-                db,
-                found.query,
-                found.statistics,
-                found.wanted,
-                index=index,
-                limit=limit,
-                text_of=text_of,
-                distances=view.distances,
-                weights=view.weights,
-                shown=0,
-                rank_weights=self._config.config.rank_weights,
-                withheld=withheld,
-            )
-            hits = scored_by_texts(
-                db, hits, found.query, found.statistics, text_of=text_of, doubted=view.doubted
-            )
-            hits, found.comments = with_commented(
-                db,
-                hits,
-                found.query,
-                found.statistics,
-                found.wanted,
-                view,
-                index=index,
-                text_of=text_of,
-                rank_weights=self._config.config.rank_weights,
-            )
-            for hit in hits:
-                found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
-            return found
+            self._find(db, index, found, view, withheld, limit)
+            if len(found.held) > _FEW_MATCHES or not suffices(found, groups := found.groups(view, request)):
+                return found, None
+            return found, Presenter(request, found, view, holders, {}).shown(db, groups, final=alone)
 
         while True:
-            found = await self._env.store.read(work)
-            texts = len(await found.grouped(view, request))
-            if texts >= request.limit or len(found.held) < limit or limit >= _MOST_MATCHES:
-                return found
+            found, shown = await self._env.store.read(work)
+            if suffices(found, await found.grouped(view, request)):
+                return found, shown
             # Copies of a few texts must not keep all others out.
             limit *= _MORE_THAN_SHOWN
+
+    def _find(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        found: Findings,
+        view: PeopleView,
+        withheld: Mapping[int, Cid],
+        limit: int,
+    ) -> None:
+        """Enter the best matches by the index, by their texts, and by comments on them."""
+        query, statistics, text_of = found.query, found.statistics, found.text_of
+        weights = self._config.config.rank_weights
+        hits = local_query(
+            db,
+            query,
+            statistics,
+            found.wanted,
+            index=index,
+            limit=limit,
+            text_of=text_of,
+            distances=view.distances,
+            weights=view.weights,
+            rank_weights=weights,
+            withheld=withheld,
+        )
+        hits = scored_by_texts(db, hits, query, statistics, text_of=text_of, doubted=view.doubted)
+        hits, found.comments = with_commented(
+            db,
+            hits,
+            query,
+            statistics,
+            found.wanted,
+            view,
+            index=index,
+            text_of=text_of,
+            rank_weights=weights,
+        )
+        for hit in hits:
+            found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
 
     def _begun(
         self,
@@ -203,6 +223,7 @@ class Queries:
                 raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
             raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
         wanted = wanted_by(db, view, request, typed, self._env.now())
+        index.look_up(stem for term in query.terms for stem in term.stems)
         left_out = self._strangers.left_out(db, view.distances, withheld)
         statistics = statistics_of(db, query, index, left_out)
         sent = sent_part(query, told_statistics(db, query, index, left_out))
@@ -298,15 +319,25 @@ class Queries:
         found: Findings,
         fan: FanOut,
         began: float,
+        shown: Shown | None = None,
         *,
         final: bool = False,
         complete: bool = False,
     ) -> QueryResult:
-        asked = QueryProgress(
-            known=len(self._network.links),
-            asked=fan.asked,
-            answered=fan.answers,
-            elapsed_ms=(self._env.monotonic() - began) * 1000,
+        """Describe the state of a query; `shown` is given where it has been made already."""
+        if shown is None:
+            view = self._people.view
+            groups = await found.grouped(view, request)
+            presenter = Presenter(request, found, view, self._holders(), fan.sources)
+            shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
+        return QueryResult(
+            query=request.query,
             complete=complete,
+            peers_known=len(self._network.links),
+            peers_asked=fan.asked,
+            peers_answered=fan.answers,
+            elapsed_ms=(self._env.monotonic() - began) * 1000,
+            hits=shown.hits,
+            hint=hint_for(found.query, found=bool(shown.hits)),
+            did_you_mean=shown.meant,
         )
-        return await self._results.result(request, found, fan.sources, asked, final=final)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from functools import lru_cache
+from itertools import accumulate, pairwise
+from math import fsum
+from typing import TypeAlias
 
 from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query, Term
+from pkn_protocol.text.analysis import Word
 from pkn_protocol.text.whole import tokens_with, whole_words
 
 PASSAGE_CHARS = 240
@@ -22,6 +25,9 @@ _SIDE_BY_SIDE = 2
 _TOKEN = re.compile(r"\S+")
 _MOST_SOUGHT = 64
 """Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
+_REMEMBERED_CHARS = 32
+"""The words of tokens up to this length are remembered: the texts of one answer have the same ones."""
+_SPACE = re.compile(r"\s")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
@@ -35,12 +41,8 @@ class Passage:
     marks: tuple[tuple[int, int], ...]
 
 
-class _Hit(NamedTuple):
-    """A word of the text that is term `number` of the query."""
-
-    start: int
-    end: int
-    number: int
+_Hit: TypeAlias = tuple[int, int, int]
+"""Start and end of a word in the text, and the number of the term that it is."""
 
 
 def best_passage(text: str, lang: str, query: Query, weights: Sequence[float]) -> Passage | None:
@@ -50,17 +52,16 @@ def best_passage(text: str, lang: str, query: Query, weights: Sequence[float]) -
     then the first.
     """
     text = text[:_READ_CHARS]
-    hits = list(_hits(text, lang, query.terms))
+    hits = _hits(text, lang, query.terms)
     if not hits:
         return None
-    first = _best_start(hits, weights)
-    begin = _begin(text, hits[first].start)
+    begin = _begin(text, _best_start(hits, weights))
     end = _word_end(text, begin, min(len(text), begin + PASSAGE_CHARS))
-    inside = [(hit.start - begin, hit.end - begin) for hit in hits if begin <= hit.start and hit.end <= end]
+    inside = [(start - begin, stop - begin) for start, stop, _ in hits if begin <= start and stop <= end]
     return Passage(_one_line(text[begin:end]), begin, tuple(_merged(inside)))
 
 
-def _hits(text: str, lang: str, terms: Sequence[Term]) -> Iterator[_Hit]:
+def _hits(text: str, lang: str, terms: Sequence[Term]) -> list[_Hit]:
     numbers: dict[int, int] = {}
     for number, term in enumerate(terms):
         for stem in term.stems:
@@ -69,14 +70,21 @@ def _hits(text: str, lang: str, terms: Sequence[Term]) -> Iterator[_Hit]:
     within = {
         token: [
             (word.start, word.end, found[0])
-            for word in whole_words(token, lang)
+            for word in (_words_in if len(token) <= _REMEMBERED_CHARS else whole_words)(token, lang)
             if (found := [numbers[stem] for stem in word.stems if stem in numbers])
         ]
         for token in tokens_with(text, lang, set(numbers))
     }
-    for place, token in sorted(_occurrences(text, within)):
-        for start, end, number in within[token]:
-            yield _Hit(place + start, place + end, number)
+    return [
+        (place + start, place + end, number)
+        for place, token in sorted(_occurrences(text, within))
+        for start, end, number in within[token]
+    ]
+
+
+@lru_cache(maxsize=256)
+def _words_in(token: str, lang: str) -> tuple[Word, ...]:
+    return tuple(whole_words(token, lang))
 
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
@@ -94,32 +102,27 @@ def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]
 
 
 def _best_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
-    """The number of the hit that begins the best window; one pass with two ends."""
+    """The place of the word that begins the best window; one pass with two ends."""
     room = PASSAGE_CHARS - _LEAD_CHARS
+    # Pairs of different terms side by side, up to each word. Bigrams of one run overlap.
+    pairs = (
+        one != other and start - end <= _SIDE_BY_SIDE for (_, end, one), (start, _, other) in pairwise(hits)
+    )
+    beside = list(accumulate(pairs, initial=0))
     best, best_value = 0, (-1.0, -1)
-    seen: Counter[int] = Counter()
-    beside = 0
+    seen: dict[int, int] = {}
     stop = 0
-    for place, hit in enumerate(hits):
-        while stop < len(hits) and (stop == place or hits[stop].end <= hit.start + room):
-            seen[hits[stop].number] += 1
-            beside += stop > place and _beside(hits[stop - 1], hits[stop])
+    for place, (start, _, number) in enumerate(hits):
+        while stop < len(hits) and (stop == place or hits[stop][1] <= start + room):
+            seen[hits[stop][2]] = stop
             stop += 1
-        # Rounded, since the same terms in another order may differ in the last bit.
-        value = (round(sum(weights[number] for number in seen), 9), beside)
+        # With fsum the order of the terms does not change the last bit.
+        value = (fsum(map(weights.__getitem__, seen)), beside[stop - 1] - beside[place])
         if value > best_value:
-            best, best_value = place, value
-        seen[hit.number] -= 1
-        if not seen[hit.number]:
-            del seen[hit.number]
-        if place + 1 < stop:
-            beside -= _beside(hit, hits[place + 1])
+            best, best_value = start, value
+        if seen[number] == place:
+            del seen[number]
     return best
-
-
-def _beside(one: _Hit, next_one: _Hit) -> bool:
-    # Bigrams of one run overlap.
-    return next_one.number != one.number and next_one.start - one.end <= _SIDE_BY_SIDE
 
 
 def _begin(text: str, first: int) -> int:
@@ -134,7 +137,7 @@ def _begin(text: str, first: int) -> int:
         return ends[-1]
     # Near the end of the text there is room to show more of what comes before.
     earliest = min(earliest, len(text) - PASSAGE_CHARS)
-    space = re.compile(r"\s").search(text, earliest, min(first, earliest + 20))
+    space = _SPACE.search(text, earliest, min(first, earliest + 20))
     return space.end() if space else earliest
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
@@ -80,6 +81,7 @@ class Query:
         return tuple(term for term in self.quoted if primary(lang) not in stop_languages(term.word))
 
 
+@lru_cache(maxsize=64)
 def stop_languages(word: str) -> frozenset[str]:
     """The languages (primary subtags) in which a normal word is left out of sketches."""
     return frozenset(lang for lang, words in STOP_WORDS.items() if word in words)

@@ -62,6 +62,10 @@ class Rank:
     def score(self) -> float:
         return self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
 
+    def with_text(self, text: float) -> Rank:
+        """The same factors with another text score."""
+        return Rank(text, self.distance, self.crowd, self.freshness, self.claim, self.ratings)
+
     def explained(self) -> dict[str, float]:
         """The factors by name; their product is the score."""
         return {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from math import log1p
 
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
@@ -13,7 +14,7 @@ B = 0.75
 _KEPT_BITS = 4
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Statistics:
     """Of some documents: how many they are, their mean length in stems, and for each term of the query how
     many have it."""
@@ -24,6 +25,10 @@ class Statistics:
 
     def weights(self) -> tuple[float, ...]:
         """The inverse document frequency of each term: positive, whatever figures a peer sends."""
+        return self._weights
+
+    @cached_property
+    def _weights(self) -> tuple[float, ...]:
         return tuple(log1p((max(self.documents, df) - df + 0.5) / (df + 0.5)) for df in self.frequencies)
 
     def as_told(self) -> Statistics:

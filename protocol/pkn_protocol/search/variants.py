@@ -4,7 +4,7 @@ Search, Variants)."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -25,9 +25,10 @@ STILL_A_CUTTING = 0.25
 LEAST_STEMS = 8
 """Shorter texts are alike by chance."""
 _ROUNDING = 1e-6
-_SLOTS = 1 << 15
+_SLOTS = 1024
 """Size of the table in which stems are compared. Stems in one slot only make texts look more alike."""
-_FREQUENCIES = np.array(CLASS_FREQUENCY)
+_FIFTHS = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
+"""The frequencies as whole numbers. Those of one sketch add up to less than 2^16."""
 
 
 class Likeness(StrEnum):
@@ -67,17 +68,17 @@ class Variants:
         by_id: dict[Cid | str, list[int]] = defaultdict(list)
         alike: dict[int, list[int]] = defaultdict(list)
         for place, one in enumerate(ranked):
-            near = {
-                *alike.pop(place, ()),
-                *(group for cid in _keys(one.record) for group in by_id.get(cid, ())),
-            }
-            found = self._group_of(one, groups, sorted(near))
+            keys = _keys(one.record)
+            near = set(alike.pop(place, ()))
+            for key in by_id.keys() & keys:
+                near.update(by_id[key])
+            found = self._group_of(one, groups, sorted(near)) if near else None
             if found is not None:
                 group, likeness = found
                 groups[group].variants.append((one, likeness))
             elif len(groups) < most:
-                for cid in _keys(one.record):
-                    by_id[cid].append(len(groups))
+                for key in keys:
+                    by_id[key].append(len(groups))
                 for other in sketches.near(place):
                     alike[other].append(len(groups))
                 groups.append(VariantGroup(one))
@@ -148,6 +149,8 @@ def outdated(records: Collection[Record], near: Collection[AuthorId], held: Coll
     page, by somebody near. Where one of two is not held here, so that what lies between is not known: every
     earlier one of an author that is not held, and of those held what is earlier than a version that replaces
     so many that it could name no more."""
+    if len({record.item_id for record in records}) == len(records):
+        return set()
     ids = {record.id: record for record in records}
     found = set()
     for later in records:
@@ -199,55 +202,33 @@ def _names(record: Record) -> set[Cid]:
 
 
 class _Sketches:
-    """The sketches of some matches as arrays, to compare one with all others at once.
+    """The sketches of some matches as a table, to compare one with all others at once.
 
-    They are in the order of their weight, which is the sum of their stems' frequencies. Only those of about
-    the same weight can be near-duplicates.
+    A row has the frequencies of a sketch's stems by slot. Its weight is their sum.
     """
 
     def __init__(self, sketches: Sequence[bytes]) -> None:
         entries = decode_sketches(sketches).entries
-        owners, stems, kinds = entries.owners, entries.stems, entries.classes
-        sizes = np.bincount(owners, minlength=len(sketches))
-        weights = np.bincount(owners, _FREQUENCIES[kinds], len(sketches))
-        self._places = np.argsort(weights, kind="stable")
-        self._weights = weights[self._places]
-        self._rank = np.argsort(self._places)
-        order = np.argsort(self._rank[owners], kind="stable")
-        self._stems = (stems[order] % _SLOTS).astype(np.intp)
-        self._frequencies = _FREQUENCIES[kinds[order]]
-        self._owners = self._rank[owners][order]
-        self._begins = np.concatenate(([0], np.cumsum(sizes[self._places])))
-        self._wanted = np.zeros(_SLOTS)
+        cells = np.zeros(len(sketches) * _SLOTS, np.uint16)
+        np.add.at(
+            cells, entries.owners * _SLOTS + (entries.stems & _SLOTS - 1), _FIFTHS.take(entries.classes)
+        )
+        self._rows = cells.reshape(len(sketches), _SLOTS)
+        self._weights = self._rows.sum(1, np.uint16).astype(np.float64)
 
     def near(self, place: int) -> list[int]:
         """The later matches whose sketch has a similarity of `NEAR` to that of one, and a few with less."""
-        own = self._rank[place]
-        weight = self._weights[own]
+        weight, later = float(self._weights[place]), place + 1
         if not weight:
             return []
-        least = NEAR - _ROUNDING
-        first, last = self._weights.searchsorted((least * weight, weight / least))
-        mine = slice(self._begins[own], self._begins[own + 1])
-        theirs = slice(self._begins[first], self._begins[last])
-        np.maximum.at(self._wanted, self._stems[mine], self._frequencies[mine])
-        shared = np.minimum(self._wanted[self._stems[theirs]], self._frequencies[theirs])
-        self._wanted[self._stems[mine]] = 0.0
-        common = np.bincount(self._owners[theirs] - first, shared, last - first)
-        alike = common >= least * (self._weights[first:last] + weight - common)
-        places = self._places[first:last][alike]
-        return [int(other) for other in places if other > place]
+        common = np.minimum(self._rows[later:], self._rows[place]).sum(1, np.uint16)
+        # That is common / (both weights - common) >= NEAR.
+        alike = common >= (self._weights[later:] + weight) * (NEAR / (1 + NEAR) - _ROUNDING)
+        return [later + other for other in alike.nonzero()[0].tolist()]
 
 
 def _keys(record: Record) -> list[Cid | str]:
-    address = address_of(record)
-    return [*_ids(record), *([] if address is None else [address])]
-
-
-def _ids(record: Record) -> Iterator[Cid]:
-    yield from _names(record)
-    origin = _origin(record)
-    if origin is not None:
-        yield origin
-    if isinstance(record.body, Item) and record.body.payload is not None:
-        yield record.body.payload.cid
+    """List what a copy or cutting may have in common with a record, apart from its words."""
+    payload = record.body.payload if isinstance(record.body, Item) else None
+    keys = (*_names(record), _origin(record), None if payload is None else payload.cid, address_of(record))
+    return [key for key in keys if key is not None]

@@ -16,7 +16,7 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.search import local
-from pknd.search.local import LocalHit, local_query, search, statistics_of, told_statistics
+from pknd.search.local import LocalHit, local_query, passage_of, search, statistics_of, told_statistics
 from pknd.search.texts import TextOf
 from pknd.store.index.index import IndexReader, collection, languages
 from pknd.store.ingest import ingest
@@ -56,7 +56,6 @@ def find(
     limit: int = 10,
     near: Mapping[Person, int] | None = None,
     held: Mapping[Cid, str] | None = None,
-    shown: int | None = None,
 ) -> list[LocalHit]:
     query = parse_query(asked, languages(db) | {"en"})
     return local_query(
@@ -67,7 +66,6 @@ def find(
         limit=limit,
         text_of=texts(held or {}),
         distances={person.author: distance for person, distance in (near or {}).items()},
-        shown=shown,
     )
 
 
@@ -83,21 +81,6 @@ def test_words_are_found_in_all_their_forms_and_exclusions_are_kept(
     assert set(titles(find(db, "layer"))) == {"Turbulent layers", "A laminar layer"}
     assert titles(find(db, "layer -turbulence")) == ["A laminar layer"]
     assert find(db, "propeller") == []
-
-
-def test_passages_are_made_for_what_can_be_shown_alone(db: sqlite3.Connection, anna: Person) -> None:
-    bodies = ("drag drag drag drag drag", "drag drag drag", "drag of wings", "drag of plates")
-    held: dict[Cid, str] = {}
-    for number, text in enumerate(bodies):
-        record = written(anna, f"Note {number}", text)
-        ingest(db, record, now=NOW)
-        held[record.id] = text
-    having = [hit.passage is not None for hit in find(db, "drag", held=held, shown=1)]
-    assert having == [True, False, False, False]
-    equals = find(db, "drag", held=held, shown=3)
-    assert equals[2].rank.score == equals[3].rank.score
-    assert [hit.passage is not None for hit in equals] == [True] * 4
-    assert all(hit.passage is not None for hit in find(db, "drag", held=held))
 
 
 def test_each_hit_says_what_its_score_is_made_of(db: sqlite3.Connection, anna: Person) -> None:
@@ -201,11 +184,14 @@ def test_the_passage_comes_from_the_text_where_it_is_held_and_else_from_the_exce
     record = anna.note("Wings", excerpt="An excerpt on wings.")
     ingest(db, record, now=NOW)
     (hit,) = find(db, "wing")
-    assert hit.passage is not None
-    assert hit.passage.text == "An excerpt on wings."
-    (hit,) = find(db, "wing", held={record.id: "The text says that a wing lifts."})
-    assert hit.passage is not None
-    assert [hit.passage.text[start:end] for start, end in hit.passage.marks] == ["wing"]
+    query = parse_query("wing", {"en"})
+    asked = db, hit.held, query, statistics_of(db, query)
+    passage = passage_of(*asked, texts({}))
+    assert passage is not None
+    assert passage.text == "An excerpt on wings."
+    passage = passage_of(*asked, texts({record.id: "The text says that a wing lifts."}))
+    assert passage is not None
+    assert [passage.text[start:end] for start, end in passage.marks] == ["wing"]
 
 
 def test_a_word_is_found_in_each_language_that_is_held(db: sqlite3.Connection, anna: Person) -> None:

@@ -44,6 +44,9 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     Each word counts once, and a comment as a text of at least mean length: a short one says no more with a
     word than an item does.
     """
+    if not index.has_comments():
+        return {}
+    index.look_up(said_of(stem) for term in query.terms for stem in term.stems)
     found = [_having(index, term.stems) for term in query.terms]
     if not any(len(docs) for docs, _ in found):
         return {}

@@ -238,31 +238,36 @@ def query_languages(db: sqlite3.Connection, default: str) -> set[str]:
 
 
 class IndexReader:
-    """What one query reads, in one snapshot: recent postings and the list of runs are read once."""
+    """What one query reads, in one snapshot: recent postings are read once."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
         self._recent = recent.all_of(db)
-        self._runs = runs.runs(db)
         self._known: dict[int, PostingList] = {}
         self.forgotten = forgotten(db)
         """Documents that are no more, of which there may still be postings."""
 
     def list_of(self, stem: int) -> PostingList:
         """Where the postings of a stem are; they are not read yet."""
-        # Asked twice of each stem of a query: for its frequency and for its postings.
-        known = self._known.get(stem)
-        if known is None:
-            parts = [found for part in self._recent if len((found := part.of(stem))[0])]
-            places = (runs.place_of(self._db, run, stem) for run in self._runs)
-            known = PostingList(self._db, parts, [place for place in places if place is not None])
-            self._known[stem] = known
-        return known
+        if stem not in self._known:
+            self.look_up((stem,))
+        return self._known[stem]
+
+    def look_up(self, stems: Iterable[int]) -> None:
+        """Find the lists of several stems together, for `list_of`."""
+        new = sorted(set(stems).difference(self._known))
+        if new:
+            parts, places = recent.postings_in(self._recent, new), runs.places_of(self._db, new)
+            for stem in new:
+                self._known[stem] = PostingList(self._db, parts.get(stem, ()), places.get(stem, ()))
 
     @property
     def read(self) -> int:
         """How many postings of runs were read so far."""
         return sum(one.read for one in self._known.values())
+
+    def has_comments(self) -> bool:
+        return self._db.execute("SELECT 1 FROM record WHERE kind = 'comment' LIMIT 1").fetchone() is not None
 
     def last_document(self) -> int:
         """No posting is of a later one; -1 where there is none at all."""
@@ -298,7 +303,7 @@ class IndexReader:
         found = np.zeros(len(stems), np.int64)
         for part in self._recent:
             found += np.searchsorted(part.stems, stems, "right") - np.searchsorted(part.stems, stems)
-        for run in self._runs:
+        for run in runs.runs(self._db):
             found += runs.counts_of(self._db, run, stems)
         return found
 

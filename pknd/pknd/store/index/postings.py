@@ -67,12 +67,6 @@ class Postings:
     def docs(self) -> Words:
         return documents_of(self.entries)
 
-    def of(self, stem: int) -> tuple[Words, Codes]:
-        """The entries and length codes of one stem."""
-        # With numbers of another type numpy would convert all stems first.
-        first, last = self.stems.searchsorted(np.array((stem, stem + 1), np.uint32)).tolist()
-        return self.entries[first:last], self.codes[first:last]
-
     def where(self, kept: NDArray[np.bool_]) -> Postings:
         return Postings(self.stems[kept], self.entries[kept], self.codes[kept])
 
@@ -215,9 +209,11 @@ def comments_begin(entries: Words) -> int:
 
 
 def _begin(entries: Words, flag: int) -> int:
-    # Mostly there are none.
-    if not len(entries) or entries[-1] < flag:
+    # Mostly all are of one kind.
+    if not len(entries) or entries.item(-1) < flag:
         return len(entries)
+    if entries.item(0) >= flag:
+        return 0
     return int(entries.searchsorted(np.uint32(flag)))
 
 

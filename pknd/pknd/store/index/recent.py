@@ -7,13 +7,13 @@ become a run. A query reads all of them.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
-from pknd.store.index.postings import Postings, Words, blob_of, codes_of, joined, keys_of, words_of
+from pknd.store.index.postings import Codes, Postings, Words, blob_of, codes_of, joined, keys_of, words_of
 from pknd.store.index.runs import write_run
 
 MOST_ROWS = 8
@@ -45,6 +45,18 @@ def all_of(db: sqlite3.Connection) -> list[Postings]:
         Postings(words_of(stems), words_of(entries), codes_of(codes))
         for stems, entries, codes in db.execute("SELECT stems, entries, codes FROM recent_posting")
     ]
+
+
+def postings_in(parts: Sequence[Postings], stems: Sequence[int]) -> dict[int, list[tuple[Words, Codes]]]:
+    """Find the entries and length codes that some stems have in rows of `all_of`."""
+    found: dict[int, list[tuple[Words, Codes]]] = {}
+    # With numbers of another type numpy would convert all stems first.
+    bounds = np.array([(stem, stem + 1) for stem in stems], np.uint32)
+    for part in parts:
+        for stem, (first, last) in zip(stems, part.stems.searchsorted(bounds).tolist(), strict=True):
+            if first < last:
+                found.setdefault(stem, []).append((part.entries[first:last], part.codes[first:last]))
+    return found
 
 
 def drop_documents(db: sqlite3.Connection, docs: set[int]) -> None:

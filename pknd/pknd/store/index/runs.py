@@ -8,10 +8,13 @@ moment each posting is in exactly one run and a query need not know that a merge
 
 from __future__ import annotations
 
+import json
 import sqlite3
+import struct
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -36,6 +39,7 @@ FAN_IN = 4
 STEP_POSTINGS = 256 * 1024
 """Merged in one transaction: some tens of milliseconds."""
 _MOST_STEM = 1 << 24
+_WORD = struct.Struct("<I")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,8 +62,7 @@ def runs(db: sqlite3.Connection) -> list[int]:
     return [run for (run,) in db.execute("SELECT run FROM posting_run")]
 
 
-@dataclass(frozen=True, slots=True)
-class PostingSpan:
+class PostingSpan(NamedTuple):
     """Where the postings of one stem lie in a chunk, and how many of them are of public documents."""
 
     chunk: int
@@ -78,23 +81,24 @@ class PostingSpan:
         return entries, codes
 
 
-def place_of(db: sqlite3.Connection, run: int, stem: int) -> PostingSpan | None:
-    """Where a stem's postings are in a run; None where there are none. They themselves are not read."""
-    row = db.execute(
-        "SELECT rowid, last, stems, ends, publics FROM posting WHERE run = ? AND first <= ?"
-        " ORDER BY first DESC LIMIT 1",
-        (run, stem),
-    ).fetchone()
-    if row is None or row[1] < stem:
-        return None
-    stems = words_of(row[2])
-    place = int(stems.searchsorted(np.uint32(stem)))
-    if place >= len(stems) or stems[place] != stem:
-        return None
-    ends = words_of(row[3])
-    return PostingSpan(
-        row[0], int(ends[place - 1]) if place else 0, int(ends[place]), int(words_of(row[4])[place])
-    )
+def places_of(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[PostingSpan]]:
+    """Find where the postings of some stems lie in all runs. They themselves are not read."""
+    found: dict[int, list[PostingSpan]] = {}
+    for stem, chunk, held, ends, publics in db.execute(
+        "SELECT stem.value, chunk.rowid, stems, ends, publics FROM json_each(?) AS stem"
+        " CROSS JOIN posting_run CROSS JOIN posting AS chunk ON chunk.rowid = (SELECT rowid FROM posting"
+        "  WHERE run = posting_run.run AND first <= stem.value ORDER BY first DESC LIMIT 1)",
+        (json.dumps(stems),),
+    ):
+        sought = _WORD.pack(stem)
+        at = held.find(sought)
+        while at > 0 and at % _WORD.size:
+            at = held.find(sought, at + 1)
+        if at >= 0:
+            [start] = _WORD.unpack_from(ends, at - _WORD.size) if at else [0]
+            [end], [public] = _WORD.unpack_from(ends, at), _WORD.unpack_from(publics, at)
+            found.setdefault(stem, []).append(PostingSpan(chunk, start, end, public))
+    return found
 
 
 def counts_of(db: sqlite3.Connection, run: int, stems: Words) -> NDArray[np.int64]:

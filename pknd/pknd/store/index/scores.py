@@ -32,7 +32,6 @@ _CODE_BITS = 8
 _LAST_CODE = (1 << _CODE_BITS) - 1
 _FIRST_ASKED = 64
 _GROWTH = 8
-_NEAR = 0.5
 _LOOK = 8
 """To look up a document costs about as much as to add up so many postings …"""
 _CHECK = 2
@@ -100,6 +99,7 @@ class Matches:
         self._db = db
         self._index = IndexReader(db) if index is None else index
         self._query = query
+        self._index.look_up(stem for term in query.terms for stem in term.stems)
         self._plan = self._planned(statistics)
         # What the terms from each place on can add to a score at most.
         most = [float(one.gains.max()) for one in self._plan]
@@ -205,6 +205,7 @@ class Matches:
         plan = [one for one in self._plan if one.stems in telling]
         if not 0 < len(plan) <= MOST_WORDS:
             return
+        self._index.look_up(name_of(stem) for one in plan for stem in one.stems)
         found = _whole_words([self._called(one.stems) for one in plan], [telling[one.stems] for one in plan])
         docs = np.concatenate([one.docs for one in found])
         if not len(docs):
@@ -224,10 +225,13 @@ class Matches:
 
     def _called(self, stems: frozenset[int]) -> _Found:
         """The documents that are called by a word."""
-        return _found([held for stem in stems for held in self._index.list_of(name_of(stem)).names()])
+        lists = [one for stem in stems if (one := self._index.list_of(name_of(stem)))]
+        return _found([held for one in lists for held in one.names()], once=len(lists) == 1)
 
     def _leave_out(self) -> None:
         """What was excluded, or is no more, comes to no score."""
+        if not (self._query.excluded or self._index.forgotten):
+            return
         for term in self._query.excluded:
             docs = self._find(term.stems).docs
             self._scores[docs] = -np.inf
@@ -256,8 +260,8 @@ class Matches:
         self._touched, self._codes = [whole.docs[kept]], [whole.codes[kept]]
 
     def _find(self, stems: frozenset[int]) -> _Found:
-        parts = [held for stem in stems for held in self._index.list_of(stem).postings()]
-        return _found(parts, once=len(stems) == 1)
+        lists = [one for stem in stems if (one := self._index.list_of(stem))]
+        return _found([held for one in lists for held in one.postings()], once=len(lists) == 1)
 
 
 def _found(parts: Sequence[tuple[Words, Codes]], *, once: bool = False) -> _Found:
@@ -300,12 +304,7 @@ def _kth(scores: Scores, wanted: int) -> float:
 def _ordered(found: _Candidates, wanted: int) -> list[tuple[int, float]]:
     """The best, at least so many, with all that equal the last."""
     docs, scores = found.docs, found.scores
-    if wanted < len(docs):
-        # Mostly enough are near the best, and only those need to be put in order.
-        near = scores >= _NEAR * scores.max()
-        if np.count_nonzero(near) >= wanted:
-            docs, scores = docs[near], scores[near]
-    kept = scores >= _kth(scores, wanted)
+    [kept] = (scores >= _kth(scores, wanted)).nonzero()
     docs, scores = docs[kept], scores[kept]
     order = np.lexsort((docs, -scores))
     return list(zip(docs[order].tolist(), scores[order].tolist(), strict=True))
