@@ -1,16 +1,14 @@
 """Many sketches decoded together: the same stems as `decode_sketch` gives, in a fraction of the time.
 
-Only the unary part of each entry has to be read in order, and a regular expression does that. It tells where
-the other parts lie, which are then read all at once. They stay arrays, as an index wants them.
+Only where each entry ends has to be found in order, one step for all sketches. The entries are then read all
+at once. They stay arrays, as an index wants them.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cache
-from itertools import accumulate, chain
+from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,6 +19,7 @@ from pkn_protocol.text.sketch import (
     CLASS_MASK,
     HEADER_BYTES,
     LEAST_COUNT,
+    MOST_STEMS,
     BadSketch,
     decode_sketch,
     length_of_code,
@@ -29,11 +28,15 @@ from pkn_protocol.text.sketch import (
     stem_count,
 )
 
-MOST_TOGETHER = 256
+MOST_TOGETHER = 128
 """Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
+_TOO_MANY_ONES = 2 * MOST_STEMS
+"""So many in one entry make its stem too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
 _LEAST_COUNT = np.array(LEAST_COUNT, np.int64)
+
+_Numbers: TypeAlias = NDArray[np.int64]
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,35 +86,51 @@ def _joined(parts: Sequence[Entries]) -> Entries:
     )
 
 
-@cache
-def _entry(width: int) -> re.Pattern[bytes]:
-    """Make the pattern of an entry, at one byte a bit: ones, a zero, `width` bits.
-
-    It matches an entry that is cut off too. So no search fails, and none takes quadratic time.
-    """
-    return re.compile(rb"(\x01*+).{0,%d}+" % (1 + width), re.DOTALL)
-
-
-def _unary_parts(blob: bytes, bits: bytes, start: int) -> list[bytes]:
-    """Find the ones of each entry of a sketch at bit `start`; none unless the entries fill it exactly."""
+def _count(blob: bytes) -> int:
+    """Count the entries of a sketch; none where the header is wrong, or they cannot fit."""
     try:
         count = stem_count(blob)
     except BadSketch:
-        return []
-    width = rice_bits(count) + CLASS_BITS
-    begin, end = start + 8 * HEADER_BYTES, start + 8 * len(blob)
-    found: list[bytes] = _entry(width).findall(bits, begin, end)[:count]
-    used = begin + len(b"".join(found)) + count * (1 + width)
-    return found if 0 <= end - used < 8 and 1 not in bits[used:end] else []
+        return 0
+    return count if count <= len(blob) else 0
+
+
+def _bounds(data: bytes, sizes: _Numbers, widths: _Numbers, steps: int) -> _Numbers:
+    """Find the bits at which the entries of sketches begin, a row a sketch, and where the last one ends.
+
+    An entry is ones, a zero, and its sketch's width in bits. `data` has sketches of `sizes` bits, then zeros.
+    """
+    # For each bit, how long an entry is that begins there. First its ones, counted in doubling spans.
+    lengths = np.unpackbits(np.frombuffer(data, np.uint8)).astype(np.uint16)
+    span = 1
+    while span < _TOO_MANY_ONES and (goes_on := lengths[:-span] == span).any():
+        lengths[:-span] += lengths[span:] * goes_on
+        span *= 2
+    lengths[:-_WINDOW_BITS] += (1 + widths).astype(np.uint16).repeat(sizes)
+    # Entries that the last sketch lacks end beyond it, and go no further.
+    lengths[-_WINDOW_BITS] = 1
+    places = sizes.cumsum() - sizes + 8 * HEADER_BYTES
+    bounds = [places]
+    for _ in range(steps):
+        places = places + lengths[places]
+        bounds.append(places)
+    return np.array(bounds).T
 
 
 def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
     """Decode the sketches that are valid and not empty, and tell which these are."""
     data = b"".join((*blobs, bytes(_WINDOW_BYTES)))
-    bits = np.unpackbits(np.frombuffer(data, np.uint8)).tobytes()
-    starts = list(accumulate((8 * len(blob) for blob in blobs[:-1]), initial=0))
-    unary = [_unary_parts(blob, bits, start) for blob, start in zip(blobs, starts, strict=True)]
-    counts = np.array([len(one) for one in unary], np.intp)
+    announced = [_count(blob) for blob in blobs]
+    sizes = np.array([8 * len(blob) for blob in blobs], np.int64)
+    widths = np.array([rice_bits(count) + CLASS_BITS for count in announced], np.int64)
+    bounds = _bounds(data, sizes, widths, max(announced))
+    # The entries fill a sketch, but for zeros up to the end of its last byte.
+    spare = (sizes.cumsum() - bounds[np.arange(len(blobs)), announced]).tolist()
+    filled = [
+        count if count and 0 <= bits < 8 and not blob[-1] & ((1 << bits) - 1) else 0
+        for blob, count, bits in zip(blobs, announced, spare, strict=True)
+    ]
+    counts = np.array(filled, np.intp)
     owners = np.repeat(np.arange(len(blobs)), counts)
     firsts = (counts.cumsum() - counts)[owners]
 
@@ -121,10 +140,11 @@ def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
         found: NDArray[np.int64] = sums - (sums - values)[firsts]
         return found
 
-    ones = np.fromiter(map(len, chain.from_iterable(unary)), np.int64, len(owners))
-    rice = np.array([rice_bits(len(one)) for one in unary], np.int64)[owners]
-    width = rice + CLASS_BITS
-    places = np.array(starts)[owners] + 8 * HEADER_BYTES + running_sums(ones + 1 + width) - width
+    is_entry = np.arange(max(announced)) < counts[:, None]
+    width = widths[owners]
+    rice = width - CLASS_BITS
+    places = bounds[:, 1:][is_entry] - width
+    ones = places - 1 - bounds[:, :-1][is_entry]
     # For each byte the number that it makes with the seven bytes after it.
     windows = np.ndarray(len(data) - _WINDOW_BYTES + 1, ">i8", data, strides=1)
     values = windows[places >> 3] >> (_WINDOW_BITS - width - (places & 7)) & ((1 << width) - 1)
@@ -132,7 +152,7 @@ def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
     classes = values & CLASS_MASK
 
     # The rule of `sketch_with` for the length.
-    longest = [longest_of_code(blob[1]) if one else -1 for blob, one in zip(blobs, unary, strict=True)]
+    longest = [longest_of_code(blob[1]) if one else -1 for blob, one in zip(blobs, filled, strict=True)]
     valid = np.bincount(owners, _LEAST_COUNT[classes], len(blobs)) <= longest
     valid[owners[stems >= 1 << STEM_BITS]] = False
     kept = valid[owners]
