@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 from pknd.store.rows import insert_rows
 from pknd.threads import from_any_thread
 
@@ -26,7 +26,7 @@ def last_arrival(db: sqlite3.Connection) -> int:
     return 0 if row is None else int(row[0])
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Came:
     """An arrival and what its row says, the record itself undecoded. `later`: it is no first version;
     `derived`: it may say that it was made of another item."""

@@ -9,13 +9,13 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 from itertools import groupby
 
 from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
 from pknd.store.arrivals import note_arrivals
 from pknd.store.index.index import NewDocument, add_documents
 from pknd.store.ingest import add_payload, ingest, scope_of
@@ -31,7 +31,7 @@ _RECORD = (
 _RECORD_WIDTH = 17
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Arrival:
     """A verified record; of a sealed one `inner` is what was in it.
 
@@ -86,7 +86,7 @@ def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[Au
     return outcome
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Placed:
     """An arrival with the rows that it gets: of what travels (`record`), and of what people cite.
 

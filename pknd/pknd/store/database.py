@@ -34,6 +34,12 @@ _LOG_PAGES = 4000
 """The log is folded in when it has so many pages, some 16 MiB: a page that many writes changed is then copied
 and synced once."""
 
+# For a parameter of these types the sqlite3 module looks for an adapter. Where there is none it raises and
+# drops an AttributeError, which costs more than SQLite's work on the value.
+sqlite3.register_adapter(bytes, bytes.__bytes__)
+sqlite3.register_adapter(bool, int)
+sqlite3.register_adapter(type(None), lambda _: None)
+
 
 def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> sqlite3.Connection:
     """The writer's connection; the file is created and migrated where need be.

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import NewsPiece, Reason
+from pkn_protocol.values import value_class
 from pknd.store.arrivals import forget_arrivals
 from pknd.store.records import IN_CIRCLE, Filter, filter_clauses
 from pknd.store.relayed import PASSED_ON_BY_NEAR
@@ -46,7 +47,7 @@ _TOLD = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FoundNews:
     """An arrival that is news: for `reason`, or (None) only because it matches the `watches` (numbers)."""
 

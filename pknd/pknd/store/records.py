@@ -12,6 +12,7 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
+from pkn_protocol.values import value_class
 
 MOST_OF_SHORT = 4
 """Records of one author with the same short id that are given at once: more than one was made on purpose."""
@@ -40,7 +41,7 @@ IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 """SQL for records in a named circle: its members speak to each other there, however near they are."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Held:
     """A record of the store, its row, and where it came in."""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
@@ -11,6 +10,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.sync.wants import BELOW_FLOOR
+from pkn_protocol.values import value_class
 from pknd.store.floors import Floor, floor_of
 from pknd.store.removed_devices import is_complete, is_listed, removed_at
 from pknd.store.retract import owner_has_come, remark_retraction, retraction_against
@@ -26,7 +26,7 @@ class Status(StrEnum):
     UNKNOWN_DEVICE = "unknown-device"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Outcome:
     """`rowid`: of the record that people cite (the inner one of a sealed record). `by`: the retraction that
     forbids the record. `removed`: how many records a retraction has deleted."""

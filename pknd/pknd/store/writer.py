@@ -11,7 +11,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from pknd.store.errors import StoreDamaged
 from pknd.store.soundness import Soundness
 
 T = TypeVar("T")
@@ -166,12 +165,16 @@ class GroupWriter:
         connection = self._connection
         try:
             connection.execute("BEGIN IMMEDIATE")
-            for job in jobs:
-                self._run(job)
+            if len(jobs) == 1:
+                # No savepoint: it would keep a copy of each page that is changed.
+                jobs[0].result = jobs[0].work(connection)
+            else:
+                for job in jobs:
+                    self._run(job)
             self._before_commit()
             self._soundness.check()
             connection.execute("COMMIT")
-        except (sqlite3.Error, OSError, StoreDamaged) as error:
+        except Exception as error:
             self._undone()
             failure = self._soundness.translated(error)
             for job in jobs:

@@ -7,9 +7,10 @@ from typing import Protocol, TypeAlias
 
 from pkn_protocol.channel.messages import Tree
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Fresh:
     """A record that has become available here. `size`: bytes of its block; `scope`: empty or a circle's."""
 

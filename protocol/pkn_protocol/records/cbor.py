@@ -8,13 +8,13 @@ it, and nothing has to be encoded again.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NoReturn, TypeAlias, cast
 
 import cbor2
 
 from pkn_protocol.records.ids import CID_BYTES, Cid
+from pkn_protocol.values import value_class
 
 MOST_LEVELS = 16
 """Nesting of maps and lists; deeper structures are refused before they cost anything."""
@@ -22,7 +22,7 @@ LARGEST_INTEGER = 2**53
 """Integers stay exact in languages whose numbers are doubles."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class CidLink:
     """A CID inside a block (CBOR tag 42)."""
 

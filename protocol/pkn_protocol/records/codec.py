@@ -79,7 +79,7 @@ def _record_of(value: Value, block: bytes) -> Record:
         item=fields.optional_record("item"),
         replaces=fields.records("replaces", limits.REPLACES),
         body=read_body(kind, fields),
-        understood=not any(name.startswith("!") for name in fields.rest),
+        understood=not fields.rest or not any(name.startswith("!") for name in fields.rest),
         extra=fields.rest,
     )
     _check_rules(record)
@@ -233,7 +233,7 @@ def _check_rules(record: Record) -> None:
         raise BadField("item and replaces: a first version has neither, a later one both")
     if isinstance(body, Retraction) and record.item is None:
         raise BadField("item: a retraction names what it retracts")
-    if isinstance(body, Retraction | DeviceRetraction) and record.expires is not None:
+    if record.expires is not None and isinstance(body, Retraction | DeviceRetraction):
         raise BadField("expires: a retraction does not expire")
     by_author_key = bytes(record.by) == bytes(record.author)
     if isinstance(body, Device | DeviceRetraction):

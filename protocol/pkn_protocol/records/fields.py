@@ -48,62 +48,58 @@ class Fields:
         # Asked of the exact type first: of an abstract one it takes ten times as long.
         if type(value) is not dict and not isinstance(value, Mapping):
             raise BadField("not a map")
-        self._fields = dict(value)
-
-    @property
-    def rest(self) -> dict[str, Value]:
-        return self._fields
+        self.rest = dict(value)
 
     def take(self, name: str) -> Value | None:
-        return self._fields.pop(name, None)
+        return self.rest.pop(name, None)
 
     def optional_text(self, name: str, most: int, *, least: int = 1) -> str | None:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         return None if value is None else checked_text(value, name, most, least)
 
     def text(self, name: str, most: int, *, least: int = 1) -> str:
-        return checked_text(self._fields.pop(name, None), name, most, least)
+        return checked_text(self.rest.pop(name, None), name, most, least)
 
     def optional_bytes(self, name: str, least: int, most: int) -> bytes | None:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         return None if value is None else checked_bytes(value, name, least, most)
 
     def bytes(self, name: str, least: int, most: int | None = None) -> bytes:
-        return checked_bytes(self._fields.pop(name, None), name, least, least if most is None else most)
+        return checked_bytes(self.rest.pop(name, None), name, least, least if most is None else most)
 
     def optional_integer(self, name: str, least: int, most: int) -> int | None:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         return None if value is None else checked_integer(value, name, least, most)
 
     def integer(self, name: str, least: int, most: int) -> int:
-        return checked_integer(self._fields.pop(name, None), name, least, most)
+        return checked_integer(self.rest.pop(name, None), name, least, most)
 
     def flag(self, name: str) -> bool:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         if not isinstance(value, bool):
             raise BadField(f"{name}: true or false is expected")
         return value
 
     def optional_record(self, name: str) -> Cid | None:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         return None if value is None else checked_record(value, name)
 
     def record(self, name: str) -> Cid:
-        return checked_record(self._fields.pop(name, None), name)
+        return checked_record(self.rest.pop(name, None), name)
 
     def records(self, name: str, most: int) -> tuple[Cid, ...]:
         """Distinct links; an absent field is none, an empty list has another encoding and is refused."""
-        if name not in self._fields:
+        if name not in self.rest:
             return ()
         return tuple(checked_record(part, name) for part in self._distinct(name, most))
 
     def texts(self, name: str, most: int, most_bytes: int) -> tuple[str, ...]:
-        if name not in self._fields:
+        if name not in self.rest:
             return ()
         return tuple(checked_text(part, name, most_bytes, 1) for part in self._distinct(name, most))
 
     def _distinct(self, name: str, most: int) -> list[Value]:
-        value = self._fields.pop(name, None)
+        value = self.rest.pop(name, None)
         if value is None:
             return []
         parts = checked_list(value, name, 1, most)
@@ -136,7 +132,7 @@ def checked_bytes(value: Value | None, name: str, least: int, most: int) -> byte
 
 
 def checked_integer(value: Value | None, name: str, least: int, most: int) -> int:
-    if not isinstance(value, int) or isinstance(value, bool):
+    if not isinstance(value, int) or value is True or value is False:
         raise BadField(f"{name}: a whole number is expected")
     if not least <= value <= most:
         raise BadField(f"{name}: {value}; {least} to {most} are allowed")

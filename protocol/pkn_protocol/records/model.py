@@ -8,6 +8,7 @@ from typing import TypeAlias
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.values import value_class
 
 VERSION = 1
 ITEM_KINDS = frozenset({"note", "page", "bookmark", "question", "file"})
@@ -18,7 +19,7 @@ PUBLIC_KINDS = frozenset({"profile", "device", "vouch", "grant", "sealed"})
 """Never inside `sealed`: they are about people or circles, or are the envelope itself."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Payload:
     """Where an item's content is.
 
@@ -40,7 +41,7 @@ class Vector:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Item:
     """note, page, bookmark, question, file: what people know."""
 
@@ -144,7 +145,7 @@ class Grant:
     owner: AuthorId | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Sealed:
     """An encrypted record: the circle's tag, the nonce, the commitment to the key, the ciphertext."""
 
@@ -177,7 +178,7 @@ Body: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Record:
     """A signed block and what it says.
 

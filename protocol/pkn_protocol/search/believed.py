@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.text.languages import STEMMERS, primary
 from pkn_protocol.text.sketch import agrees_with_text
@@ -19,8 +21,13 @@ def is_text(payload: Payload) -> bool:
 
 def analysed_as(item: Item) -> str:
     """The language in which the words of an item are read."""
+    return _stemmed_as(item.lang or _DEFAULT_LANG)
+
+
+@lru_cache(maxsize=256)
+def _stemmed_as(tag: str) -> str:
     # Languages without a stemmer are all analysed alike; foreign names of languages make no caches.
-    lang = primary(item.lang or _DEFAULT_LANG)
+    lang = primary(tag)
     return lang if lang in STEMMERS else ""
 
 

@@ -29,6 +29,7 @@ class Name(IntEnum):
 
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
 """What each counts. A text that only mentions a word gets 2.2 for it at most."""
+_SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
 def names_of(item: Item) -> dict[int, int]:
@@ -36,7 +37,7 @@ def names_of(item: Item) -> dict[int, int]:
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
     analysed, whole = both_stems(item.title, lang)
-    kind = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}.get(len(set(analysed)), Name.TITLE)
+    kind = _SHORT_TITLES.get(len(set(analysed)), Name.TITLE)
     names.update(dict.fromkeys(whole, int(kind)))
     return names
 

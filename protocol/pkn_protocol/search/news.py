@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 
 BUNDLE_ABOVE = 5
 """More of one kind by one person are told in one line: a first meeting brings a thousand items at once."""
@@ -30,7 +31,7 @@ REMARKS = frozenset({"comment", "rating", "share"})
 _PLACE = {reason: place for place, reason in enumerate(Reason)}
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Arrival:
     """An item or a remark that came, as seen by its reader.
 

@@ -11,6 +11,7 @@ from pkn_protocol.reconciliation.rows import RowSum, SumTable
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.sync.wants import Floor, PairKey
+from pkn_protocol.values import value_class
 
 ConnectionId: TypeAlias = int
 """Chosen by the owner; never used twice."""
@@ -25,7 +26,7 @@ class RowName(NamedTuple):
     period: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RecordFacts:
     """What has to be known of a record to pass it on. `scope`: empty, or a circle's tag."""
 

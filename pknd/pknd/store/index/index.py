@@ -24,6 +24,7 @@ from pkn_protocol.search.documents import length_of, plain_terms, tag_stems, ter
 from pkn_protocol.search.names import names_of
 from pkn_protocol.text.sketch import BadSketch, Sketch
 from pkn_protocol.text.sketches import Entries, decode_sketches
+from pkn_protocol.values import value_class
 from pknd.store.doubted_authors import doubted_among
 from pknd.store.index import recent, runs, vocabulary
 from pknd.store.index.changes import count_change
@@ -46,7 +47,7 @@ _Head: TypeAlias = tuple[int, int, bool, str]
 """A row of `document`: number, length in stems, whether it is public, language tag."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NewDocument:
     """A record to be found by its terms. `text` has all stems of its text, where that is here.
 

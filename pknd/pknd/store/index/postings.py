@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import TypeAlias
 
 import numpy as np
@@ -22,6 +23,7 @@ from numpy.typing import NDArray
 
 from pkn_protocol.text.sketch import length_code
 from pkn_protocol.text.sketches import Entries
+from pkn_protocol.values import value_class
 
 Words: TypeAlias = NDArray[np.uint32]
 Codes: TypeAlias = NDArray[np.uint8]
@@ -40,7 +42,7 @@ _SAID_BITS = 0x3C3C3C
 _LITTLE = np.dtype("<u4")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class IndexedTerms:
     """What a document is found by: frequency class by stem, the length in stems, whether it is public, and
     the stems that it is called by."""
@@ -71,7 +73,7 @@ class Postings:
         return Postings(self.stems[kept], self.entries[kept], self.codes[kept])
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Sketched:
     """A document that is found by a decoded sketch and a few `extra` stems, which count once each."""
 
@@ -94,11 +96,13 @@ def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries)
     found = Postings(
         decoded.stems[kept], lows[owners] | decoded.classes[kept].astype(np.uint32), codes[owners]
     )
-    added = [(stem, at) for at, one in enumerate(documents) if one is not None for stem in one.extra]
-    if not added:
+    added = [() if one is None else one.extra for one in documents]
+    if not any(added):
         return ordered(found)
-    places = np.array([at for _, at in added], np.intp)
-    extra = Postings(np.array([stem for stem, _ in added], np.uint32), lows[places], codes[places])
+    counts = np.fromiter(map(len, added), np.intp)
+    extra = Postings(
+        np.fromiter(chain.from_iterable(added), np.uint32), lows.repeat(counts), codes.repeat(counts)
+    )
     # Of a stem that is in both, or twice among the extra ones, the highest class is the last.
     both = ordered(
         Postings(

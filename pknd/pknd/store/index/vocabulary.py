@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import query_stems
 from pkn_protocol.text.vocabulary import listed_form, listed_words
+from pknd.store.rows import insert_rows
 
 MOST_WORDS = 200
 """Of the words that begin in one way those are looked for that most documents have."""
@@ -25,9 +26,7 @@ def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) ->
     """List the words of documents, given as (number, record, `IndexedText.words`), with those of title,
     tags and file name."""
     rows = [(doc, _listed(record, words)) for doc, record, words in documents]
-    if rows:
-        # Migrations index documents before there is a table for their words.
-        db.executemany("INSERT OR REPLACE INTO document_words (doc, words) VALUES (?, ?)", rows)
+    insert_rows(db, "INSERT OR REPLACE INTO document_words (doc, words)", 2, rows)
 
 
 def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collection[str]) -> set[int]:
