@@ -14,7 +14,7 @@ from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.vocabulary import listed_words
-from pkn_protocol.text.whole import both_stems
+from pkn_protocol.text.whole import read_stems
 from pknd.capture.excerpts import clipped, excerpt_of
 from pknd.capture.html import seen_text
 
@@ -65,8 +65,8 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     lang = item.lang or guess_language(whole, item.default_lang)
     shown = text if item.excerpt is None else item.excerpt
     excerpt = clipped(excerpt_of(shown, item.title), limits.EXCERPT_BYTES)
-    index = both_stems(whole, lang)
-    stems, seen = index[0], seen_text(text, item.media_type)
+    index = read_stems(whole, lang)
+    stems, seen = index.analysed, seen_text(text, item.media_type)
     if seen is not text:
-        index = both_stems(item_text(title, seen, item.url), lang)
-    return Analysed(title, lang, excerpt, stems_for_index(*index, listed_words(seen))), stems
+        index = read_stems(item_text(title, seen, item.url), lang)
+    return Analysed(title, lang, excerpt, stems_for_index(index, listed_words(seen))), stems

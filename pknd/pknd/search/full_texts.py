@@ -11,12 +11,16 @@ from collections.abc import Collection, Sequence
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import full_text_score
+from pkn_protocol.search.documents import full_text_score, text_vector
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.term_vector import TermVector
 from pknd.search.local import LocalHit
 from pknd.search.texts import TextOf
+from pknd.store.index.term_vectors import vector_of
+from pknd.store.records import Held
 
 MOST_READ = 20
 """Of the matches so many are read: on two collections forty and a hundred gave the same first ten."""
@@ -48,11 +52,21 @@ def scored_by_texts(
             continue
         # The note of a bookmark is only a part of what it is found by.
         size = 0 if item.payload is None or has_page(hit.held.record) else item.payload.size
-        text = text_of(db, hit.held) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
-        score = None if text is None else full_text_score(item, text, query, statistics)
-        if score is None:
+        vector = _vector(db, hit.held, item, text_of) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
+        if vector is None:
             found.append(hit)
             continue
         left -= size
+        score = full_text_score(item, vector, query, statistics)
         found.append(LocalHit(hit.held, score, hit.passage, hit.confirmed, hit.rank.with_text(score)))
     return found
+
+
+def _vector(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
+    """Take a text's term vector from the index, or make it if the text has only just come."""
+    if item.payload is None or not is_text(item.payload):
+        return None
+    vector = vector_of(db, held)
+    if vector is None and (text := text_of(db, held)) is not None:
+        return text_vector(item, text)
+    return vector

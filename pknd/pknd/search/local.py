@@ -11,12 +11,14 @@ from types import MappingProxyType
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.sketch import item_text
 from pknd.search.plain_passages import plain_passage
 from pknd.search.ratings import Ratings
 from pknd.search.strangers import LeftOut
@@ -24,6 +26,7 @@ from pknd.search.texts import TEXT_BYTES, PartialText, TextOf, without_heading
 from pknd.store.blocks import is_complete
 from pknd.store.index.index import IndexReader, collection
 from pknd.store.index.scores import Matches
+from pknd.store.index.term_vectors import vector_of
 from pknd.store.records import ITEM_KIND_LIST, Filter, Held, filter_clauses, get_row
 
 Admit = Callable[[Held], bool]
@@ -300,7 +303,20 @@ def passage_of(
         return None
     text = text_of(db, held)
     shown = item.excerpt if text is None else without_heading(text, item.title)
-    return plain_passage(shown, item, query, statistics.weights()) if shown else None
+    matching = None if text is None else _matching_tokens(db, held, item, text, query)
+    return plain_passage(shown, item, query, statistics.weights(), matching) if shown else None
+
+
+def _matching_tokens(
+    db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
+) -> set[str] | None:
+    """Find the tokens of a text that have a stem of the query; None if the index lacks its vector."""
+    vector = None if has_page(held.record) else vector_of(db, held)
+    if vector is None:
+        return None
+    tokens = item_text(item.title, text, item.url).split()
+    is_cut = item.payload is not None and item.payload.size > TEXT_BYTES
+    return vector.tokens_with(tokens, query.stems) if is_cut or len(tokens) == vector.tokens else None
 
 
 def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> set[int]:

@@ -6,13 +6,14 @@ Short expressions clean a few hundred characters. A parser would read the whole 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from html import unescape
 from typing import TypeAlias
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import Query
+from pkn_protocol.text.whole import tokens_with
 
 _AFTER_CHARS = 480
 """Characters behind a passage that are read as well: without marks there is room for more words."""
@@ -49,13 +50,15 @@ _CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
 _TAG = re.compile(r"<[^<>]*>")
 
 
-def plain_passage(text: str, item: Item, query: Query, weights: Sequence[float]) -> Passage | None:
+def plain_passage(
+    text: str, item: Item, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
+) -> Passage | None:
     """Find the passage that answers a query best, in an item's text or excerpt, without marks.
 
     See `best_passage`.
     """
     lang = item.lang or ""
-    found = best_passage(text, lang, query, weights)
+    found = best_passage(text, lang, query, weights, matching)
     form = None if item.payload is None else _FORMS.get(item.payload.type.partition(";")[0].strip())
     if found is None or form is None:
         return found
@@ -63,7 +66,11 @@ def plain_passage(text: str, item: Item, query: Query, weights: Sequence[float])
     if form(raw) == raw:
         return found
     around = text[found.start : found.start + PASSAGE_CHARS + _AFTER_CHARS]
-    return best_passage(form(around), lang, query, weights) or found
+    plain = form(around)
+    # Only tokens that have lost a mark, or may have been cut at either end, are new.
+    known = () if matching is None else set(around.split()[1:-1]).difference(matching)
+    matching = tokens_with(set(plain.split()).difference(known), lang, query.stems)
+    return best_passage(plain, lang, query, weights, matching) or found
 
 
 def _of_markdown(text: str) -> str:

@@ -223,7 +223,7 @@ class Queries:
                 raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
             raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
         wanted = wanted_by(db, view, request, typed, self._env.now())
-        index.look_up(stem for term in query.terms for stem in term.stems)
+        index.look_up(query.stems)
         left_out = self._strangers.left_out(db, view.distances, withheld)
         statistics = statistics_of(db, query, index, left_out)
         sent = sent_part(query, told_statistics(db, query, index, left_out))

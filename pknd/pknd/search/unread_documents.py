@@ -21,7 +21,7 @@ from pknd.capture.html import seen_text
 from pknd.contents.content import read_text
 from pknd.store.doubted_authors import is_doubted
 from pknd.store.files import BlockFiles
-from pknd.store.index import vocabulary
+from pknd.store.index import term_vectors, vocabulary
 from pknd.store.index.index import NewDocument, add_documents, change_documents
 from pknd.store.index.postings import IndexedTerms
 from pknd.store.records import get_row
@@ -36,8 +36,8 @@ AT_ONCE_BYTES = 256 * 1024
 class Unread:
     """Document as it is now.
 
-    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source,
-    if the index lacks it. `plain`: its postings are those of the first releases.
+    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source.
+    `plain`: its postings are those of the first releases.
     """
 
     doc: int
@@ -100,7 +100,7 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         held = get_row(db, doc)
         if held is None:
             continue
-        text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here and not is_whole else None
+        text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
         doubted = is_doubted(db, held.record.author)
         found.append(
             Unread(doc, held.record, bool(public), bool(is_whole), bool(is_here), bool(plain), doubted, text)
@@ -114,14 +114,14 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
 def change_of(one: Unread) -> Change:
     """Work out the change of a document's postings. This analyses its text."""
     item = one.record.body
+    text = None
+    if one.text is not None and isinstance(item, Item) and item.payload is not None:
+        text = text_stems(item, seen_text(one.text, item.payload.type))
     if one.is_whole or not isinstance(item, Item):
-        # The words of a text that has gone are known only to the index.
-        return Change(one, anew=one.is_whole and not one.is_here)
+        # The words of a text that has gone are known only to the index. One that is here may lack its vector.
+        return Change(one, text, anew=one.is_whole and not one.is_here)
     believed = without_sketch(one.record) if one.doubted else one.record
     before = plain_terms(believed) if one.plain else terms_of(believed)
-    text = None
-    if one.text is not None and item.payload is not None:
-        text = text_stems(item, seen_text(one.text, item.payload.type))
     after = terms_of(believed, text)
     if after.length != before.length or has_page(one.record):
         # Each posting says how long its document is. The index alone knows whether the words of a page count.
@@ -144,6 +144,7 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
         [(one.document.doc, stem) for one in due for stem in one.dropped],
         whole=[one.document.doc for one in due if one.text is not None and not one.anew],
     )
+    term_vectors.put(db, ((one.document.doc, one.text) for one in due if not one.anew))
     vocabulary.put(
         db,
         (

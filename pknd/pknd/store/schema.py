@@ -16,7 +16,7 @@ from pknd.store.schema_comments import comment_words
 from pknd.store.schema_feeds import feeds, served_feeds
 from pknd.store.schema_folders import folders
 from pknd.store.schema_imports import imports
-from pknd.store.schema_index import whole_texts
+from pknd.store.schema_index import term_vectors, whole_texts
 from pknd.store.schema_invitations import invitations
 from pknd.store.schema_large_homes import large_homes
 from pknd.store.schema_people import own_settings, people
@@ -24,7 +24,7 @@ from pknd.store.schema_remarks import remarks
 from pknd.store.schema_removed_devices import removed_devices
 from pknd.store.web_pages import web_pages
 
-SCHEMA_VERSION = 19
+SCHEMA_VERSION = 20
 """Raised with each migration: an older program refuses a home that a newer one has written."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -303,3 +303,4 @@ MIGRATIONS(name="0016_web_pages")(web_pages)
 MIGRATIONS(name="0017_removed_devices")(removed_devices)
 MIGRATIONS(name="0018_own_settings")(own_settings)
 MIGRATIONS(name="0019_large_homes")(large_homes)
+MIGRATIONS(name="0020_term_vectors")(term_vectors)

@@ -38,3 +38,16 @@ def whole_texts(db: Database) -> None:
     """Note all documents as unread: their texts are read in the background, once the daemon runs."""
     for statement in _WHOLE_TEXTS:
         db.execute(statement)
+
+
+def term_vectors(db: Database) -> None:
+    """Note whole texts as unread again, so that they get their vectors in the background."""
+    db.execute(
+        "CREATE TABLE term_vector (doc INTEGER PRIMARY KEY, length INTEGER NOT NULL,"
+        " tokens INTEGER NOT NULL, stems BLOB NOT NULL, sizes BLOB NOT NULL)"
+    )
+    db.execute(
+        "CREATE TRIGGER term_vector_went AFTER DELETE ON document"
+        " BEGIN DELETE FROM term_vector WHERE doc = old.doc; END"
+    )
+    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")

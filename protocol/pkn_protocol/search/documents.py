@@ -5,10 +5,10 @@ An asker scores every answer by this and never by what the answerer claims.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import repeat
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import analysed_as, counted_sketch
@@ -25,8 +25,9 @@ from pkn_protocol.text.sketch import (
     length_code,
     length_of_code,
 )
+from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.vocabulary import listed_words
-from pkn_protocol.text.whole import both_stems
+from pkn_protocol.text.whole import read_stems
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,8 +94,8 @@ def text_stems(item: Item, content: str) -> IndexedText:
 
     `content` is what a reader sees of the payload.
     """
-    analysed, whole = both_stems(item_text(item.title, content, item.url), analysed_as(item))
-    return stems_for_index(analysed, whole, listed_words(content))
+    stems = read_stems(item_text(item.title, content, item.url), analysed_as(item))
+    return stems_for_index(stems, listed_words(content))
 
 
 def tag_stems(item: Item) -> list[int]:
@@ -144,7 +145,7 @@ def text_score(
 
 def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """What an item's name adds to its text score."""
-    if all(term.stems.isdisjoint(names) for term in query.terms):
+    if query.stems.isdisjoint(names):
         return 0.0
     weights, places = statistics.weights(), naming_terms(query.terms)
     terms = [query.terms[place] for place in places]
@@ -155,20 +156,21 @@ def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> fl
     return name_score(found, [weights[place] for place in places], len({term.stems for term in terms}))
 
 
-def full_text_score(item: Item, content: str, query: Query, statistics: Statistics) -> float:
+def text_vector(item: Item, content: str) -> TermVector:
+    """The term vector of `text_stems` alone."""
+    return term_vector(read_stems(item_text(item.title, content, item.url), analysed_as(item)))
+
+
+def full_text_score(item: Item, vector: TermVector, query: Query, statistics: Statistics) -> float:
     """The same score from the whole text instead of its sketch: words are counted, not classed.
 
-    `content` is what a reader sees of the payload. The length is that of a sketch, so that both scores can be
-    compared. 0 where no word of the query occurs.
+    The length is that of a sketch, so that both scores can be compared. 0 where no word of the query occurs.
     """
-    analysed, whole = both_stems(item_text(item.title, content, item.url), analysed_as(item))
-    wanted = {stem for term in query.terms for stem in term.stems}
-    counts = Counter(filter(wanted.__contains__, whole))
-    names = names_of(item)
-    for stem in wanted & names.keys():
-        counts[stem] = max(1, counts[stem])
-    frequencies = [float(max((counts[stem] for stem in term.stems), default=0)) for term in query.terms]
-    length = length_of_code(length_code(max(len(analysed), 1)))
+    counts, names = vector.counts(query.stems), names_of(item)
+    for stem in query.stems.intersection(names):
+        counts.setdefault(stem, 1)
+    frequencies = [max(map(counts.get, term.stems, repeat(0)), default=0) for term in query.terms]
+    length = length_of_code(length_code(max(vector.length, 1)))
     return bm25_of(frequencies, length, statistics) + _named(names, query, statistics)
 
 

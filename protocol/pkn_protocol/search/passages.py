@@ -45,14 +45,18 @@ _Hit: TypeAlias = tuple[int, int, int]
 """Start and end of a word in the text, and the number of the term that it is."""
 
 
-def best_passage(text: str, lang: str, query: Query, weights: Sequence[float]) -> Passage | None:
+def best_passage(
+    text: str, lang: str, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
+) -> Passage | None:
     """The window of some 240 characters with the greatest weight of distinct terms; None without a match.
 
     `weights` are those of the query's terms. Of equal windows the one with more of its terms side by side,
-    then the first.
+    then the first. `matching` has all tokens of the text with a stem of the query, if they are known.
     """
     text = text[:_READ_CHARS]
-    hits = _hits(text, lang, query.terms)
+    if matching is None:
+        matching = tokens_with(set(text.split()), lang, query.stems)
+    hits = _hits(text, lang, query.terms, matching)
     if not hits:
         return None
     begin = _begin(text, _best_start(hits, weights))
@@ -61,7 +65,7 @@ def best_passage(text: str, lang: str, query: Query, weights: Sequence[float]) -
     return Passage(_one_line(text[begin:end]), begin, tuple(_merged(inside)))
 
 
-def _hits(text: str, lang: str, terms: Sequence[Term]) -> list[_Hit]:
+def _hits(text: str, lang: str, terms: Sequence[Term], matching: Collection[str]) -> list[_Hit]:
     numbers: dict[int, int] = {}
     for number, term in enumerate(terms):
         for stem in term.stems:
@@ -73,7 +77,7 @@ def _hits(text: str, lang: str, terms: Sequence[Term]) -> list[_Hit]:
             for word in (_words_in if len(token) <= _REMEMBERED_CHARS else whole_words)(token, lang)
             if (found := [numbers[stem] for stem in word.stems if stem in numbers])
         ]
-        for token in tokens_with(text, lang, set(numbers))
+        for token in matching
     }
     return [
         (place + start, place + end, number)

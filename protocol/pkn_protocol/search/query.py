@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import cached_property, lru_cache
 
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
@@ -56,7 +56,7 @@ class Term:
     local: frozenset[int] = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Query:
     """What was asked; `text` is as typed.
 
@@ -69,6 +69,11 @@ class Query:
     phrases: tuple[tuple[str, ...], ...] = ()
     excluded: tuple[Term, ...] = ()
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
+
+    @cached_property
+    def stems(self) -> frozenset[int]:
+        """The stems of all terms that are scored."""
+        return frozenset(stem for term in self.terms for stem in term.stems)
 
     @property
     def quoted(self) -> tuple[Term, ...]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence, Set
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.text.analysis import Analyser, Word, stem_hash
 from pkn_protocol.text.forms import (
@@ -43,6 +43,14 @@ _WITH_FORMS = TOLD_APART | ALIASES.keys()
 _Stems: TypeAlias = tuple[int, ...]
 
 
+class TextStems(NamedTuple):
+    """`both_stems` of a text, and for each token between white space how many of the `whole` ones it has."""
+
+    analysed: list[int]
+    whole: list[int]
+    sizes: list[int]
+
+
 def whole_stems(text: str, lang: str) -> list[int]:
     """The hashes of the stems of a whole text, for the local index. `lang` is a tag of RFC 5646.
 
@@ -54,22 +62,28 @@ def whole_stems(text: str, lang: str) -> list[int]:
 
 def both_stems(text: str, lang: str) -> tuple[list[int], list[int]]:
     """The stems of `analyse` and those of `whole_stems`, for less than the two cost one by one."""
+    return read_stems(text, lang)[:2]
+
+
+def read_stems(text: str, lang: str) -> TextStems:
     reader = _Reader(analysed_as(lang))
     known = reader.known.get
     analysed: list[int] = []
     whole: list[int] = []
+    sizes: list[int] = []
     for token in text.split():
         stems, further = known(token) or reader.stems_of(token)
         analysed += stems
         whole += further
-    return analysed, whole
+        sizes.append(len(further))
+    return TextStems(analysed, whole, sizes)
 
 
-def tokens_with(text: str, lang: str, wanted: Set[int]) -> list[str]:
-    """List the distinct tokens of a text, between white space, that have a wanted one of `whole_stems`."""
+def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
+    """List those of some tokens, which have no white space, that have a wanted one of `whole_stems`."""
     reader = _Reader(analysed_as(lang))
     known, lacks = reader.known.get, wanted.isdisjoint
-    return [token for token in set(text.split()) if not lacks((known(token) or reader.stems_of(token))[1])]
+    return [token for token in tokens if not lacks((known(token) or reader.stems_of(token))[1])]
 
 
 def whole_words(text: str, lang: str) -> Iterator[Word]:

@@ -98,9 +98,9 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
     # What a reader sees of a page is shorter than its source.
     assert [change.anew for change in changes] == [False] * (len(changes) - 1) + [True]
-    found = held(db)
+    found = held(db), db.execute("SELECT * FROM term_vector").fetchall()
     add_documents(db, expected_of)
-    assert held(db) == found
+    assert (held(db), db.execute("SELECT * FROM term_vector").fetchall()) == found
 
 
 def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person) -> None:
@@ -116,6 +116,7 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     drop_payload(db, rowid)
     apply(db, [change_of(Unread(rowid, record, True, True, False, False, False, None))])
     assert held(db) == before
+    assert db.execute("SELECT * FROM term_vector").fetchall() == []
     set_complete(db, rowid)
     late = change_of(Unread(rowid, record, True, False, True, False, False, PAGE))
     remove_records(db, [rowid])

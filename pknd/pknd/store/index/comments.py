@@ -46,7 +46,7 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     """
     if not index.has_comments():
         return {}
-    index.look_up(said_of(stem) for term in query.terms for stem in term.stems)
+    index.look_up(map(said_of, query.stems))
     found = [_having(index, term.stems) for term in query.terms]
     if not any(len(docs) for docs, _ in found):
         return {}

@@ -26,7 +26,7 @@ from pkn_protocol.text.sketch import BadSketch, Sketch
 from pkn_protocol.text.sketches import Entries, decode_sketches
 from pkn_protocol.values import value_class
 from pknd.store.doubted_authors import doubted_among
-from pknd.store.index import recent, runs, vocabulary
+from pknd.store.index import recent, runs, term_vectors, vocabulary
 from pknd.store.index.changes import count_change
 from pknd.store.index.lists import PostingList
 from pknd.store.index.postings import (
@@ -104,6 +104,7 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
         heads.append((one.rowid, terms.length, one.public, lang))
     postings = joined([postings_of_sketches(sketched, decoded), postings_of(others)])
     _add(db, heads, postings, whole=[one.rowid for one in documents if one.text is not None])
+    term_vectors.put(db, ((one.rowid, one.text) for one in documents))
     vocabulary.put(
         db, ((one.rowid, one.record, getattr(one.text, "words", "")) for one in documents if not one.plain)
     )

@@ -99,7 +99,7 @@ class Matches:
         self._db = db
         self._index = IndexReader(db) if index is None else index
         self._query = query
-        self._index.look_up(stem for term in query.terms for stem in term.stems)
+        self._index.look_up(query.stems)
         self._plan = self._planned(statistics)
         # What the terms from each place on can add to a score at most.
         most = [float(one.gains.max()) for one in self._plan]
