@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id_range
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
+from pknd.store.rows import select_found
 
 MOST_OF_SHORT = 4
 """Records of one author with the same short id that are given at once: more than one was made on purpose."""
@@ -93,19 +94,22 @@ class Travelling(NamedTuple):
     scope: bytes
 
 
-def of_short(db: sqlite3.Connection, author: AuthorId, short: ShortId) -> list[tuple[Cid, Travelling | None]]:
-    """What a short id means among the records of an author, and (None) among those that were retracted."""
-    low, high = short_id_range(short)
-    return [
-        (Cid(cid), None if block is None else Travelling(block, audience, scope))
-        for cid, block, audience, scope in db.execute(
-            # The plus keeps SQLite from going through all records of the author instead of the few ids.
-            "SELECT id, block, audience, scope FROM record"
-            " WHERE id >= ?1 AND id <= ?2 AND +author = ?3 AND wire UNION ALL"
-            " SELECT id, NULL, NULL, NULL FROM retracted_record WHERE id >= ?1 AND id <= ?2 LIMIT ?4",
-            (low, high, author, MOST_OF_SHORT),
-        )
-    ]
+def of_shorts(
+    db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]
+) -> list[tuple[Cid, Travelling | None]]:
+    """What short ids mean among the records of an author, and (None) among those that were retracted."""
+    found: dict[ShortId, list[tuple[Cid, Travelling | None]]] = {short: [] for short in shorts}
+    for cid, block, audience, scope in select_found(
+        db,
+        # The plus keeps SQLite from going through all records of the author instead of the few ids.
+        "SELECT id, block, audience, scope FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
+        " WHERE +author = ? AND +wire UNION ALL SELECT id, NULL, NULL, NULL"
+        " FROM found CROSS JOIN retracted_record ON id BETWEEN column1 AND column2",
+        [short_id_range(short) for short in found],
+        author,
+    ):
+        found[short_id(cid)].append((cid, None if block is None else Travelling(block, audience, scope)))
+    return [one for meant in found.values() for one in meant[:MOST_OF_SHORT]]
 
 
 def travelling(db: sqlite3.Connection, cid: Cid) -> Travelling | None:

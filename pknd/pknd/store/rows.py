@@ -9,7 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator, Sequence
 from itertools import chain
-from typing import TypeVar
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 MOST_VARIABLES = 8_000
@@ -34,13 +34,21 @@ def insert_rows(
 
 def insert_found(db: sqlite3.Connection, into: str, select: str, rows: Sequence[Sequence[object]]) -> None:
     """Insert what a query makes of rows, which it has as `found (column1, column2, …)`."""
-    if not rows:
-        return
-    width = len(rows[0])
-    one = f"({','.join('?' * width)})"
+    select_found(db, f"{into} {select}", rows)
+
+
+def select_found(
+    db: sqlite3.Connection, select: str, rows: Sequence[Sequence[object]], *parameters: object
+) -> list[Any]:
+    """Run a query over rows, which it has as `found (column1, column2, …)`, a part of them at a time."""
+    selected = []
     for part in _in_few_sizes(rows):
-        values = list(chain.from_iterable(part))
-        db.execute(f"WITH found AS (VALUES {','.join([one] * len(part))}) {into} {select}", values)
+        one = f"({','.join('?' * len(part[0]))})"
+        values = [*chain.from_iterable(part), *parameters]
+        selected += db.execute(
+            f"WITH found AS (VALUES {','.join([one] * len(part))}) {select}", values
+        ).fetchall()
+    return selected
 
 
 def select_in(

@@ -8,11 +8,11 @@ from hashlib import sha256
 
 from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.sums import PeriodSum
-from pkn_protocol.records.ids import AuthorId, Cid, ShortId
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.sync.effects import ReadRecords
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
-from pknd.store.records import Travelling, of_short, travelling
+from pknd.store.records import Travelling, of_shorts, travelling
 from pknd.store.retract import retraction_of
 from pknd.store.row_feed import RowFeed
 from pknd.store.sums import PeriodRow, ids_of_row, is_uneven, sums_at
@@ -80,9 +80,7 @@ def read_records(
     blocks: dict[bytes, None] = {}
     missing: list[Cid] = []
     named = [(cid, travelling(db, cid)) for cid in wanted.ids]
-    named += [
-        one for author, shorts in wanted.named for short in shorts for one in of_short(db, author, short)
-    ]
+    named += [one for author, shorts in wanted.named for one in of_shorts(db, author, shorts)]
     for cid, held in named:
         found = _givable(db, cid, held, wanted.scopes)
         if found is not None:
@@ -110,7 +108,7 @@ def places_of(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
 
 def held_shorts(db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]) -> set[ShortId]:
     """Those that name a record which is held, or was retracted."""
-    return {short for short in shorts if of_short(db, author, short)}
+    return {short_id(cid) for cid, _ in of_shorts(db, author, shorts)}
 
 
 def _kept_sums(

@@ -331,6 +331,8 @@ class Broadcast:
         if entry.state is State.FETCHED:
             # How far it has come along the tree is not known.
             entry.hops = None
+            if not takers:
+                return
             parent = None if how is How.FETCHED else self._trees.health.parent(fresh.author)
             # Others had it for a while, or the tree is about to bring it: only who lacks it asks. Yet who
             # gets the author's records from here alone has lacked it as long as we had.

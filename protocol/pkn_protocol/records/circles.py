@@ -6,6 +6,7 @@ Randomness (nonces, epoch keys, seeds of sealed boxes) is passed in.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
 from hashlib import blake2b
 from hmac import compare_digest
 
@@ -41,7 +42,7 @@ class CannotOpen(ValueError):
     code = "cannot-open"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class EpochKey:
     """The key of one epoch of a circle, 32 bytes."""
 
@@ -52,7 +53,7 @@ class EpochKey:
         """The epoch's name, 32 bytes: the hash of its key, so that two epochs cannot collide."""
         return blake2b(self.secret, digest_size=32, person=_EPOCH_PERSON).digest()
 
-    @property
+    @cached_property
     def tag(self) -> bytes:
         """16 bytes that only members can link to the circle."""
         return _keyed(self.secret, b"", TAG_BYTES, _TAG_PERSON)

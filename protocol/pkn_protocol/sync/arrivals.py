@@ -13,8 +13,8 @@ from pkn_protocol.sync.spreading import How
 STORED_AT_ONCE = 1024
 """Records in a batch: its transaction's fsync is then a small part of the work."""
 STORED_BYTES_AT_ONCE = 4 * 1024 * 1024
-MOST_BATCHES = 2
-"""Batches of one connection in progress: one is verified while the other is written."""
+MOST_BATCHES = 3
+"""Batches of one connection in progress: one is decoded, one verified and one written."""
 MOST_ORPHANS = 64
 """Records whose device is not known yet; standing records of their authors may be on their way."""
 MOST_STRAYS = 4096

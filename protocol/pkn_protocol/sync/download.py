@@ -19,8 +19,9 @@ from pkn_protocol.sync.spreading import How
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.sync.wants import BELOW_FLOOR
 
-MOST_UNSTORED = 2048
-"""Records of one peer that were asked for or have come, and are not on disk: two batches."""
+MOST_UNSTORED = 4096
+"""Records of one peer that were asked for or have come, and are not on disk: the batches in
+progress, and the next one."""
 PASSED_OVER_MS = 1000
 """Time until the next comparison shows whether other connections brought what was left to them; doubled while
 they did not."""

@@ -42,7 +42,7 @@ class Claims:
 
     def __init__(self) -> None:
         # In the order in which they end.
-        self._until: dict[Name, int] = {}
+        self._until: OrderedDict[Name, int] = OrderedDict()
         self._come: OrderedDict[Name, int] = OrderedDict()
         self._asked: OrderedDict[Name, int] = OrderedDict()
 
@@ -93,7 +93,7 @@ class Claims:
         """What came of these is not kept any more: wanted again, it is to be fetched again."""
         if authors:
             self._come.clear()
-            self._until = {name: until for name, until in self._until.items() if name[0] not in authors}
+            self._until = OrderedDict(one for one in self._until.items() if one[0][0] not in authors)
 
     def clear(self) -> None:
         """Nothing is sure to be on its way."""
