@@ -224,8 +224,8 @@ class Daemon:
             people,
             network,
             self.retention,
-            self.sketches.content_came,
-            catching_up=lambda: sync.progress().known > 0,
+            self.sketches,
+            catching_up=sync.is_catching_up,
         )
         self.holding = Holding(env, config, people, network, fetcher, self.retention)
         self.media = Media(env.store, MediaReader())

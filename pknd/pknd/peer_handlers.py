@@ -114,6 +114,12 @@ class PeerHandlers:
             case m.Have():
                 await self.sync.wait_for_proofs(link)
                 yield await self.blocks.which(link, message)
+            case m.Get() if self.is_near(link.peer.author):
+                await self.sync.wait_for_proofs(link)
+                yield await self.blocks.give_small(link, message)
+            case m.Get():
+                # Strangers get blocks over HTTP only, where they share a budget.
+                yield m.Blocks(())
             case m.Join():
                 yield await self.host.answer(link.peer, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():

@@ -57,12 +57,13 @@ def check_record(written: bytes) -> None:
 
 
 def written(message: m.Message) -> bytes:
-    requests = (m.Ping, m.Fetch, m.Have, m.Ask, m.Join, m.Introduce, m.Meet, m.Relay, m.Come)
+    requests = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Introduce, m.Meet, m.Relay, m.Come)
     request = 3 if isinstance(message, requests) else None
     reply = (
         3
         if isinstance(
-            message, m.Pong | m.Records | m.Holds | m.Answers | m.Unsupported | m.Joined | m.Arranged
+            message,
+            m.Pong | m.Records | m.Holds | m.Blocks | m.Answers | m.Unsupported | m.Joined | m.Arranged,
         )
         else None
     )

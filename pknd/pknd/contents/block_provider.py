@@ -6,13 +6,14 @@ import asyncio
 import sqlite3
 from collections import OrderedDict
 from collections.abc import Callable
+from itertools import accumulate
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pknd import log
 from pknd.channel.peer_link import PeerLink
 from pknd.environment import Environment
-from pknd.store.blocks import get_block, scopes_using
+from pknd.store.blocks import get_block, scopes_using, uses_in_rows
 from pknd.store.originals import OriginalChanged, cids_of_lost_originals
 from pknd.threads import background_threads
 
@@ -77,6 +78,20 @@ class BlockProvider:
         if len(self._cache) > _MOST_CACHED:
             self._cache.popitem(last=False)
         return block
+
+    async def give_small(self, link: PeerLink, get: m.Get) -> m.Blocks:
+        """Return the small blocks that the peer may have, as many as fit into one reply."""
+        store = self._env.store
+        uses = await store.read(lambda db: uses_in_rows(db, get.cids))
+        open_scopes = {scope for scope in {scope for _, _, scope in uses} if self._may_see(link, scope)}
+        sizes = {cid: size for cid, size, scope in uses if scope in open_scopes}
+        given = [
+            cid
+            for cid, total in zip(sizes, accumulate(sizes.values()), strict=True)
+            if total <= m.MOST_RECORD_BYTES
+        ]
+        blocks = await store.read(lambda db: [get_block(db, store.files, cid) for cid in given])
+        return m.Blocks(tuple(block for block in blocks if block is not None))
 
     async def close(self) -> None:
         """End the threads. Call this before the store is closed."""

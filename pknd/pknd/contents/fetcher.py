@@ -5,15 +5,16 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from contextlib import aclosing, asynccontextmanager
 from functools import partial
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
+from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import PAYLOAD_BYTES
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.search.believed import is_text
 from pknd import log
@@ -21,6 +22,8 @@ from pknd.channel.network import Network
 from pknd.channel.peer_link import PeerLink
 from pknd.contents.block_writer import ItemGone
 from pknd.contents.download import ContentDownload
+from pknd.contents.sketch_check import SketchCheck
+from pknd.contents.small_contents import SmallContent, SmallContents, in_requests
 from pknd.contents.withheld_texts import WithheldTexts, gone_of
 from pknd.environment import Environment
 from pknd.errors import DomainError
@@ -42,8 +45,10 @@ because a peer could announce more records for ever."""
 _BACKGROUND_PATIENCE_S = 30.0
 _SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
 """Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
-_LOOKS, _BATCH = 512, 32
-"""Texts that are listed at once, which reads all missing ones; and fetched between two checks of the room."""
+_LOOKS = 8192
+"""Texts that are listed at once, which reads all missing ones."""
+_BATCH = 32
+"""Downloads between two checks of the room."""
 _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
@@ -87,8 +92,7 @@ class SharedDownload:
 class Fetcher:
     """One download an item; requests for the same item share it.
 
-    `completed` is called with the row of each record whose content is complete. `catching_up` tells whether
-    many records are still expected.
+    `catching_up` tells whether many records are still expected.
     """
 
     def __init__(
@@ -97,11 +101,12 @@ class Fetcher:
         people: CurrentView,
         network: Network,
         room: Room,
-        completed: Callable[[int], None] = lambda record: None,
+        sketches: SketchCheck,
         catching_up: Callable[[], bool] = lambda: False,
     ) -> None:
         self._env = env
-        self._completed = completed
+        self._sketches = sketches
+        self._small = SmallContents(env.store)
         self._people = people
         self._network = network
         self._room = room
@@ -231,7 +236,7 @@ class Fetcher:
             complete = await download.run()
             if complete:
                 self.withheld.forget({held.record.id})
-                self._completed(held.rowid)
+                self._sketches.content_came(held.rowid)
             return complete
         except BadManifest as error:
             self._passed.add(held.record.id)
@@ -261,20 +266,52 @@ class Fetcher:
                 near = set()
             news = self._news
             without = frozenset(tried | self._passed | self._not_had[1])
-            looked = await self._env.store.read(
+            listed = await self._env.store.read(
                 partial(_wanted_unasked, me=view.me, near=near, without=without)
             )
-            self._passed |= looked.others
-            if not looked.texts and not looked.others:
+            if not listed:
                 return
-            for batch in parts(looked.texts, _BATCH):
-                tried |= {held.record.id for held in batch}
-                self._not_had[1].update(held.record.id for held in batch if held.record.author == view.me)
-                await self._fetch_short_texts(await self._env.store.read(partial(_still_held, listed=batch)))
-                await self._records_come_first()
-                # Newer texts come first.
-                if self._news != news or (near and not await self._room.has_room()):
-                    break
+            async with aclosing(self._fetch_listed(listed)) as steps:
+                async for done in steps:
+                    tried.update(done)
+                    await self._records_come_first()
+                    # Newer texts come first.
+                    if self._news != news or (near and not await self._room.has_room()):
+                        break
+
+    async def _fetch_listed(self, listed: Sequence[tuple[int, Cid]]) -> AsyncGenerator[list[Cid], None]:
+        """Fetch contents in steps, and yield the records that each step has tried."""
+        read, me = self._env.store.read, self._env.keys.author
+        for part in parts(listed, MOST_HAVE):
+            left: dict[int, Record] = {}
+            for held in await read(partial(_still_held, listed=part)):
+                if held.record.author == me or _has_text(held.record):
+                    left[held.rowid] = held.record
+                else:
+                    self._passed.add(held.record.id)
+            for request in in_requests([record for row, record in left.items() if row not in self._running]):
+                rows = await self._fetch_small(request)
+                if came := [left.pop(row).id for row in rows if row in left]:
+                    self.withheld.forget(came)
+                    yield came
+            for batch in parts([(row, record.id) for row, record in left.items()], _BATCH):
+                self._not_had[1].update(cid for row, cid in batch if left[row].author == me)
+                await self._download(await read(partial(_still_held, listed=batch)))
+                yield [cid for _, cid in batch]
+
+    async def _fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
+        neighbours = self._people.view.neighbours
+        try:
+            rows = await self._small.fetch(
+                wanted, [link for link in self._links() if link.peer.author in neighbours]
+            )
+        except DomainError as error:
+            log.event("fetch.failed", LogLevel.WARNING, error=error.message)
+            return []
+        if rows:
+            # Not through its queue, which these would overrun.
+            await self._sketches.check(*rows)
+        return rows
 
     async def _fits(self, held: Held) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""
@@ -286,7 +323,7 @@ class Fetcher:
             item.payload.size + sum(one.download.total for one in self._running.values()) < free - _KEPT_FREE
         )
 
-    async def _fetch_short_texts(self, wanted: Sequence[Held]) -> None:
+    async def _download(self, wanted: Sequence[Held]) -> None:
         slots = asyncio.Semaphore(_AT_ONCE)
 
         async def one(held: Held) -> None:
@@ -305,30 +342,22 @@ class Fetcher:
                 tasks.create_task(one(held))
 
 
-class _Looked(NamedTuple):
-    """Missing own contents and short texts, and records that are neither."""
-
-    texts: list[Held]
-    others: set[Cid]
+def _has_text(record: Record) -> bool:
+    item = record.body
+    return isinstance(item, Item) and item.payload is not None and is_text(item.payload)
 
 
-def _still_held(db: sqlite3.Connection, listed: Sequence[Held]) -> list[Held]:
-    """Leave out records that were retracted or replaced since they were listed."""
-    return [held for held in listed if get_row(db, held.rowid) == held]
+def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> list[Held]:
+    """Read records by row and id, without those that were retracted or replaced since they were listed."""
+    found = ((get_row(db, row), cid) for row, cid in listed)
+    return [
+        held for held, cid in found if held is not None and held.record.id == cid and held.head and held.shown
+    ]
 
 
 def _wanted_unasked(
     db: sqlite3.Connection, me: AuthorId, near: set[bytes], without: frozenset[Cid]
-) -> _Looked:
+) -> list[tuple[int, Cid]]:
+    """List missing own contents, or else short ones of near authors."""
     own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_LOOKS, without=without)
-    if own:
-        return _Looked([held for row, _ in own if (held := get_row(db, row)) is not None], set())
-    looked = _Looked([], set())
-    for row, cid in missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without):
-        held = get_row(db, row)
-        item = held.record.body if held is not None else None
-        if held is None or not isinstance(item, Item) or item.payload is None or not is_text(item.payload):
-            looked.others.add(cid)
-        else:
-            looked.texts.append(held)
-    return looked
+    return own or missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without)

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import did_key
-from pkn_protocol.records.model import Item
-from pkn_protocol.records.payload import BadManifest
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.text.sketch import BadSketch, agrees_with_text, decode_sketch
 from pknd import log
 from pknd.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.contents.content import read_text
 from pknd.environment import Environment
-from pknd.store.doubted_authors import is_doubted
+from pknd.store.doubted_authors import doubted_among
 from pknd.store.records import Held, get_row
 from pknd.store.sketches import doubt
 
@@ -42,42 +42,35 @@ class SketchCheck:
         while True:
             await self.check(await self._waiting.get())
 
-    async def check(self, rowid: int) -> bool:
-        """Whether a record's sketch may go on counting; if not, none of its author's does from now on."""
-        held = await self._env.store.read(lambda db: self._to_be_checked(db, rowid))
-        if held is None:
-            return True
-        if await asyncio.to_thread(self._agrees, held):
-            return True
-        record = held.record
-        if await self._env.store.write(lambda db: doubt(db, record.author, record.id)):
-            log.event("sketch.false", LogLevel.WARNING, author=did_key(record.author), item=record.id.hex())
-            await self._found_out()
-        return False
+    async def check(self, *rowids: int) -> bool:
+        """Whether the sketches of records still count. After a false one, none of its author's does."""
+        store = self._env.store
+        false = await asyncio.to_thread(store.read_now, lambda db: self._false_among(db, rowids))
+        for record in false:
+            if await store.write(partial(doubt, author=record.author, by=record.id)):
+                log.event(
+                    "sketch.false", LogLevel.WARNING, author=did_key(record.author), item=record.id.hex()
+                )
+                await self._found_out()
+        return not false
 
-    def _to_be_checked(self, db: sqlite3.Connection, rowid: int) -> Held | None:
-        held = get_row(db, rowid)
-        if held is None or held.record.author == self._env.keys.author:
-            return None
+    def _false_among(self, db: sqlite3.Connection, rowids: Sequence[int]) -> list[Record]:
+        found = [held for rowid in rowids if (held := get_row(db, rowid)) is not None]
+        exempt = {self._env.keys.author, *doubted_among(db, {held.record.author for held in found})}
+        return [
+            held.record for held in found if held.record.author not in exempt and self._is_false(db, held)
+        ]
+
+    def _is_false(self, db: sqlite3.Connection, held: Held) -> bool:
         item = held.record.body
-        sketch = counted_sketch(item) if isinstance(item, Item) else None
-        if sketch is None or is_doubted(db, held.record.author):
-            return None
+        if not isinstance(item, Item) or item.lang is None or (sketch := counted_sketch(item)) is None:
+            return False
+        text = read_text(db, self._env.store.files, held, most=ANALYSED_TEXT_BYTES)
+        if text is None or agrees_with_text(sketch, item.title, text, item.lang, item.url):
+            return False
         try:
             decode_sketch(sketch)
         except BadSketch:
             # It counts as none, as one by another analyser does.
-            return None
-        return held
-
-    def _agrees(self, held: Held) -> bool:
-        item = held.record.body
-        if not isinstance(item, Item) or item.sketch is None or item.lang is None:
-            return True
-        files = self._env.store.files
-        try:
-            text = self._env.store.read_now(lambda db: read_text(db, files, held, most=ANALYSED_TEXT_BYTES))
-        except BadManifest:
-            return True
-        # None: retracted meanwhile.
-        return text is None or agrees_with_text(item.sketch, item.title, text, item.lang, item.url)
+            return False
+        return True

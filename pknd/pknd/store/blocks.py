@@ -5,10 +5,11 @@ Whatever is read is compared with its CID: what the disk has spoiled, or somebod
 
 from __future__ import annotations
 
+import json
 import os
 import sqlite3
 import stat
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -28,7 +29,7 @@ from pknd.store.originals import (
 )
 from pknd.store.own_pieces import Piece, length_of, packed, read_content, unpacked
 from pknd.store.records import VISIBLE
-from pknd.store.rows import insert_rows
+from pknd.store.rows import insert_rows, select_found
 
 IN_ROW_BYTES = 64 * 1024
 """Up to here SQLite reads blobs faster than the file system opens files."""
@@ -284,6 +285,35 @@ def scopes_using(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
         (cid,),
     )
     return {scope for (scope,) in found}
+
+
+def uses_in_rows(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
+    """Find those of some blocks that lie in the database: CID, bytes, and each of `scopes_using`."""
+    return select_found(
+        db,
+        "SELECT DISTINCT block.cid, size, scope FROM found CROSS JOIN block ON block.cid = column1"
+        " CROSS JOIN block_use ON block_use.cid = block.cid"
+        " CROSS JOIN record ON record.rowid = block_use.record WHERE +place = ?",
+        [(cid,) for cid in cids],
+        _ROW,
+    )
+
+
+def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Cid, bytes]) -> list[int]:
+    """Keep verified payloads of one block, by record id. Return the rows of the records still held."""
+    found = select_found(
+        db,
+        "SELECT id, cid, record FROM found CROSS JOIN record ON id = column1"
+        " CROSS JOIN payload ON record = record.rowid",
+        [(record,) for record in payloads],
+    )
+    put_blocks(db, files, [(cid, payloads[record], row) for record, cid, row in found])
+    rows = [row for _, _, row in found]
+    db.execute(
+        "UPDATE payload SET complete = 1 WHERE record IN (SELECT value FROM json_each(?))",
+        (json.dumps(rows),),
+    )
+    return rows
 
 
 def missing_payloads(

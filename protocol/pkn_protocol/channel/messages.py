@@ -20,13 +20,15 @@ MOST_PERIODS = 256
 MOST_DATA_BYTES = 256 * 1024
 """Data in one message of a comparison; with what names it the message stays within its limit."""
 MOST_RECORD_BYTES = 224 * 1024
-"""Blocks in one `records` or `push`; with the envelope they stay within the limit of those messages."""
+"""Blocks in one `records`, `push` or `blocks`; with the envelope they stay within its limit."""
 MOST_ANNOUNCED = 2048
 """Short ids in one `announce`: 16 KiB."""
 MOST_ANNOUNCED_AUTHORS = 256
 MOST_HOPS = 255
 ROOT_BYTES = 16
 MOST_HAVE = 256
+SMALL_BLOCK_BYTES = 64 * 1024
+"""A larger block travels over HTTP only."""
 MOST_HITS = 200
 MOST_TERMS = 64
 MOST_PROOFS = 4096
@@ -369,6 +371,20 @@ class Holds:
 
 
 @dataclass(frozen=True, slots=True)
+class Get:
+    """A request for small blocks."""
+
+    cids: tuple[Cid, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Blocks:
+    """Those that are given, in any order."""
+
+    blocks: tuple[bytes, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class QueryTerm:
     word: str
     stems: tuple[int, ...]
@@ -592,6 +608,8 @@ Message: TypeAlias = (
     | Refused
     | Have
     | Holds
+    | Get
+    | Blocks
     | Ask
     | Answers
     | Join

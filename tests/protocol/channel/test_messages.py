@@ -51,6 +51,8 @@ OPEN: list[m.Message] = [
     m.Grants((b"block",)),
     m.Refused((CID,), "too new"),
     m.Have((CID, raw_cid(b"y"))),
+    m.Get((raw_cid(b"y"),)),
+    m.Blocks((b"y", b"")),
     m.Holds(b"\x01\x00"),
     m.Ask(
         b"q" * 16,

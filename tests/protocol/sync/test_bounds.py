@@ -143,16 +143,17 @@ def test_what_others_need_is_stored_first_and_alone() -> None:
     assert waiting.next_batch(3, only_ordered=False) == (b"later",)
 
 
-def test_two_batches_are_stored_at_a_time_each_of_what_came_one_way() -> None:
+def test_three_batches_are_stored_at_a_time_each_of_what_came_one_way() -> None:
     waiting = Arrivals()
-    for number, how in enumerate((How.PUSHED, How.FETCHED, How.PUSHED)):
+    for number, how in enumerate((How.PUSHED, How.FETCHED) * 2):
         waiting.put([b"%d" % number], how, ordered=False)
     assert waiting.next_batch(1, only_ordered=False) == (b"0",)
     assert waiting.next_batch(2, only_ordered=False) == (b"1",)
     assert (waiting.how(1), waiting.how(2)) == (How.PUSHED, How.FETCHED)
-    assert waiting.next_batch(3, only_ordered=False) is None
-    waiting.stored(1)
     assert waiting.next_batch(3, only_ordered=False) == (b"2",)
+    assert waiting.next_batch(4, only_ordered=False) is None
+    waiting.stored(1)
+    assert waiting.next_batch(4, only_ordered=False) == (b"3",)
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,11 @@ from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked
 from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
 
+def _small_blocks(fields: Fields) -> m.Blocks:
+    parts = listed(fields, "blocks", m.MOST_HAVE)
+    return m.Blocks(tuple(checked_bytes(part, "blocks", 0, m.SMALL_BLOCK_BYTES) for part in parts))
+
+
 def _short_ids(value: Value) -> m.ShortIds:
     author, joined = checked_list(value, "shorts", 2, 2)
     data = checked_bytes(joined, "shorts", SHORT_BYTES, m.MOST_FETCHED * SHORT_BYTES)
@@ -126,4 +131,15 @@ RECORDS: Table = (
             lambda x: {"held": x.held},
         ),
     ),
+    (
+        "get",
+        Row(
+            m.Get,
+            32 * KIB,
+            Stage.OPEN,
+            lambda f: m.Get(any_links(f, "cids", m.MOST_HAVE)),
+            lambda x: {"cids": list(map(CidLink, x.cids))},
+        ),
+    ),
+    ("blocks", Row(m.Blocks, 256 * KIB, Stage.OPEN, _small_blocks, lambda x: {"blocks": list(x.blocks)})),
 )

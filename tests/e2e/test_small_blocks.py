@@ -1,0 +1,93 @@
+"""Short texts over the channel, many in one request."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.records.ids import Cid, did_key, raw_cid
+from pknd.channel.link import Link
+from tests.e2e.inside import Inside, until
+from tests.e2e.liar import Liar
+from tests.e2e.test_dishonest import linked
+
+
+def complete(one: Inside) -> list[Cid]:
+    statement = "SELECT cid FROM payload WHERE complete ORDER BY record"
+    return one.env.store.read_now(lambda db: [cid for (cid,) in db.execute(statement)])
+
+
+@asynccontextmanager
+async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
+    """A daemon, and a trusted peer that answers `get`."""
+    ann, friend = Inside("Ann", folder), Liar("friend")
+
+    async def answer(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        if isinstance(message, m.Get):
+            yield m.Blocks(tuple(friend.party.blocks[cid] for cid in message.cids))
+
+    friend.party.answer = answer
+    async with ann.running() as daemon:
+        await daemon.people.trust(did_key(friend.party.author), petname="friend")
+        async with linked(friend, daemon) as link:
+            yield ann, friend, link
+
+
+async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pknd.contents.sketch_check.MOST_WAITING", 1)
+    async with with_friend(tmp_path) as (ann, friend, link):
+        # More than one reply holds.
+        texts = [f"tide {number}".ljust(5000) for number in range(100)]
+        notes = [
+            friend.note(
+                "Tide", words=text if at else "ebb", time=ann.now() - 1000 + at, payload=friend.text(text)
+            )
+            for at, text in enumerate(texts)
+        ]
+        before = ann.env.store.commits
+        await friend.push(link, notes)
+        await until("the texts to come", lambda: len(complete(ann)) == len(texts))
+        await until("the false sketch to be found", lambda: bool(ann.daemon.people.view.doubted))
+        assert friend.party.heard.blocks == []
+        assert ann.env.store.commits - before < 30
+
+
+async def test_a_text_of_another_size_than_its_record_says_is_not_kept(tmp_path: Path) -> None:
+    async with with_friend(tmp_path) as (ann, friend, link):
+        payload = replace(friend.text("high water"), size=4)
+        await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
+        await until("the text to count as withheld", lambda: bool(ann.daemon.fetcher.withheld.records))
+        assert complete(ann) == []
+
+
+async def test_a_wrong_block_ends_the_connection(tmp_path: Path) -> None:
+    async with with_friend(tmp_path) as (ann, friend, link):
+        payload = friend.text("high")
+        friend.party.blocks[payload.cid] = b"neap"
+        await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
+        await link.wait_over()
+        assert link.ended is not None
+        assert link.ended.code == CloseCode.BAD_RECORD
+        assert complete(ann) == []
+
+
+async def test_a_friend_gets_what_they_may_see_and_what_fits_and_a_stranger_nothing(tmp_path: Path) -> None:
+    async with with_friend(tmp_path) as (ann, _, link), linked(Liar("stranger"), ann.daemon) as other:
+        for number, audience in enumerate(["private", *["public"] * 4]):
+            await ann.daemon.items.publish(
+                PublishRequest(text=f"{number}\n" + "tide " * 12_000, audience=audience)
+            )
+        cids = complete(ann)
+        reply = await link.request(m.Get(tuple(cids)), timeout_s=30)
+        assert isinstance(reply, m.Blocks)
+        assert list(map(raw_cid, reply.blocks)) == cids[1:4]
+        assert await other.request(m.Get(tuple(cids)), timeout_s=30) == m.Blocks(())
