@@ -23,11 +23,11 @@ demo: bytecode
 	$(BIN)/python demo/run.py $(if $(DIR),"$(DIR)")
 
 test: bytecode
-	$(BIN)/python -m pytest -n $(WORKERS) -m "not long"
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not long"
 
 test-long: bytecode
 	$(BIN)/python -m pytest -m "hypothesis and not long" --hypothesis-profile=explore --timeout=1800
-	$(BIN)/python -m pytest -m long --timeout=1800
+	PKN_NO_FORKS=1 $(BIN)/python -m pytest -m long --timeout=1800
 
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)

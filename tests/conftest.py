@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import signal
 import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import closing
 from functools import cache
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from tests.e2e.forking import Forks
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 
@@ -79,6 +85,24 @@ def _lacks(what: str) -> str | None:
 def pytest_configure() -> None:
     # A shell's background jobs ignore SIGINT. Commands would inherit that, and tests of Ctrl-C would hang.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # As in the daemon.
+    gc.set_threshold(10_000, 20, 20)
+
+
+def pytest_collection_finish() -> None:
+    # Modules and collected tests stay to the end. Each full collection would go through all of them.
+    gc.collect()
+    gc.freeze()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _forked_processes() -> Iterator[None]:
+    # On macOS a fork without exec is not safe with the system's libraries.
+    if sys.platform != "linux" or os.environ.get("PKN_NO_FORKS") == "1":
+        yield
+        return
+    with closing(Forks()) as Forks.current:
+        yield
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -81,7 +81,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             if invitation is not None:
                 _join(home, invitation)
             _remember_start(home, _settings(given))
-            asyncio.run(_supervised(run or _daemon(), config, home))
+            asyncio.run(_supervised(run or load_daemon(), config, home))
             log.event("daemon.stopped")
         finally:
             lock.release()
@@ -120,7 +120,8 @@ def _join(home: Home, invitation: Invitation) -> None:
     asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
 
 
-def _daemon() -> Run:
+def load_daemon() -> Run:
+    """Load the modules of the daemon, and return its function."""
     # Modules are no garbage.
     gc.disable()
     # Here and not above: --help and wrong usage need none of what the daemon loads.

@@ -18,9 +18,11 @@ from pkn_cli.client import ControlClient, path_of
 from pkn_cli.failures import Failure
 from pkn_protocol.records.ids import parse_did_key
 from pknd.people.recovery_writer import is_written
+from tests.e2e.forking import ForkedProcess, Forks
 
 PKN = Path(sys.executable).with_name("pkn")
 START_SECONDS = 60.0
+COMMAND_SECONDS = 60.0
 WAIT_SECONDS = 40.0
 
 
@@ -42,8 +44,9 @@ class Node:
         self.mdns = mdns
         self.listen = listen
         self.environment = {**os.environ, "PKN_HOME": str(self.home), "NO_COLOR": "1", "COLUMNS": "100"}
-        self.process: subprocess.Popen[bytes] | None = None
-        self.command_prefix: tuple[str, ...] = ()
+        self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
+        self.network_namespace: str | None = None
+        self.forks = Forks.current
 
     @property
     def log_path(self) -> Path:
@@ -57,15 +60,18 @@ class Node:
     def launch(self) -> None:
         """Begin to start."""
         self.home.parent.mkdir(parents=True, exist_ok=True)
+        arguments = [
+            *("--home", str(self.home), "--name", self.name, "--listen", self.listen),
+            *(() if self.mdns else ("--no-mdns",)),
+            *("--log-level", "debug"),
+        ]
         with self.log_path.open("ab") as log:
+            if self.forks is not None:
+                self.process = self.forks.daemon(arguments, self.environment, log, self.network_namespace)
+                return
+            prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
             self.process = subprocess.Popen(
-                [
-                    *self.command_prefix,
-                    *(sys.executable, "-m", "pknd", "--home", str(self.home), "--name", self.name),
-                    *("--listen", self.listen),
-                    *(() if self.mdns else ("--no-mdns",)),
-                    *("--log-level", "debug"),
-                ],
+                [*prefix, sys.executable, "-m", "pknd", *arguments],
                 stderr=log,
                 stdout=log,
                 env=self.environment,
@@ -99,6 +105,8 @@ class Node:
             self.process = None
 
     def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
+        if self.forks is not None:
+            return self.forks.command(words, self.environment, text, COMMAND_SECONDS)
         return subprocess.run(
             [PKN, *words],
             env=self.environment,
@@ -106,7 +114,7 @@ class Node:
             text=True,
             input=text,
             stdin=subprocess.DEVNULL if text is None else None,
-            timeout=60,
+            timeout=COMMAND_SECONDS,
             check=False,
         )
 

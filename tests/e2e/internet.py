@@ -78,7 +78,7 @@ class Machine(Node):
 
     def __init__(self, name: str, folder: Path, namespace: Namespace, host: str) -> None:
         super().__init__(name, folder, listen="*:7867")
-        self.command_prefix = namespace.prefix
+        self.network_namespace = namespace.name
         self.namespace = namespace
         self.host = host
 

@@ -85,7 +85,7 @@ class HostNode(Node):
 
     def __init__(self, name: str, folder: Path, host: Host) -> None:
         super().__init__(name, folder, mdns=True, listen="*:7867")
-        self.command_prefix = ("ip", "netns", "exec", host.name)
+        self.network_namespace = host.name
         self.host = host
 
 

@@ -300,7 +300,7 @@ def test_false_addresses_cause_few_packets_none_at_home_and_hinder_no_meeting(
                 *false_hosts,
             )
             with subprocess.Popen(
-                [*liar.command_prefix, *words], stdout=subprocess.PIPE, cwd=REPOSITORY
+                [*liar.namespace.prefix, *words], stdout=subprocess.PIPE, cwd=REPOSITORY
             ) as lying:
                 assert lying.stdout is not None
                 lying.stdout.readline()

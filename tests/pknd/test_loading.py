@@ -35,6 +35,7 @@ def test_web_servers_are_verified_by_the_systems_authorities(tmp_path: Path) -> 
     known, unknown = _certificate(tmp_path / "known.pem"), _certificate(tmp_path / "unknown.pem")
     (tmp_path / "feed.xml").write_text('<rss version="2.0"><channel><title>Wings</title></channel></rss>')
     node = Node("Anna", tmp_path)
+    node.forks = None
     node.environment["SSL_CERT_FILE"] = os.fspath(known)
     with running(node):
         assert "certificate" in _add_feed(node, unknown).stderr
