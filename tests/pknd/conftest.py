@@ -13,8 +13,8 @@ import pytest
 
 from pknd.environment import Environment
 from pknd.keys.secrets import open_keys
-from pknd.store.database import open_database
 from pknd.store.store import Store
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 
@@ -36,7 +36,7 @@ def chiara() -> Person:
 @pytest.fixture
 def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
     """A real database, without the threads of a store."""
-    with closing(open_database(tmp_path / "pkn.db")) as connection:
+    with closing(new_database(tmp_path / "pkn.db")) as connection:
         yield connection
 
 

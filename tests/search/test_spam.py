@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from statistics import mean
 
@@ -16,6 +17,7 @@ import pytest
 from bench.documents import Collection, collection, is_there
 from bench.payloads import text_payload
 from bench.relevance import ndcg
+from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.query import parse_query
@@ -116,14 +118,22 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     return [held.names.get(hit.held.record.id) for hit in hits]
 
 
-def test_spam_stands_below_every_honest_match_and_changes_nothing_above(held: Held) -> None:
+def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
+    held: Held, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Each question reads all spam, which is more than the store keeps decoded.
+    monkeypatch.setattr("pknd.store.records.decoded", cache(decode_record))
     questions = dict(list(held.collection.queries.items())[:: 1 if len(held.collection.queries) < 90 else 4])
     before = {number: ranked(held, text, 10) for number, text in questions.items()}
     matches = {number: len(ranked(held, text, 10_000)) for number, text in questions.items()}
     _take(held.db, spam(held.collection))
+    after = {
+        number: [name for name in ranked(held, text, 10) if name is not None]
+        for number, text in questions.items()
+    }
     seen = 0
     for number, text in questions.items():
-        assert [name for name in ranked(held, text, 10) if name is not None] == before[number]
+        assert after[number] == before[number]
         everything = ranked(held, text, 10_000)
         honest = [place for place, name in enumerate(everything) if name is not None]
         assert len(honest) == matches[number]
@@ -131,10 +141,7 @@ def test_spam_stands_below_every_honest_match_and_changes_nothing_above(held: He
         seen += len(everything) - len(honest)
     # It is not that the spam was never a match.
     assert seen >= SPAM * len(questions) // 4
-    quality = [
-        ndcg([name for name in ranked(held, text, 10) if name is not None], held.collection.grades[number])
-        for number, text in questions.items()
-    ]
+    quality = [ndcg(after[number], held.collection.grades[number]) for number in questions]
     assert mean(quality) == mean(
         ndcg([name for name in before[number] if name is not None], held.collection.grades[number])
         for number in questions

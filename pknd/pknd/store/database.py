@@ -160,7 +160,8 @@ def _looking(path: Path) -> Iterator[sqlite3.Connection]:
 def _prepare(connection: sqlite3.Connection, path: Path) -> None:
     connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
     connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
-    if connection.execute("PRAGMA page_count").fetchone()[0] == 0:
+    is_new = connection.execute("PRAGMA page_count").fetchone()[0] == 0
+    if is_new:
         # Effective only before the first page is written.
         connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
     connection.execute("PRAGMA journal_mode = WAL").fetchall()
@@ -180,5 +181,7 @@ def _prepare(connection: sqlite3.Connection, path: Path) -> None:
         make_backup(connection, path.parent, now=int(time.time() * 1000))
     # Before the first step: an older program must not write to a schema that is half new.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
-    MIGRATIONS.apply(database)
+    # A new database takes all steps with one sync.
+    with database.atomic() if is_new else contextlib.nullcontext():
+        MIGRATIONS.apply(database)
     connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")

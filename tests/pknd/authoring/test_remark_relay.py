@@ -7,7 +7,6 @@ import sqlite3
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
-from functools import cache
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -43,6 +42,7 @@ from pknd.store.records import get
 from pknd.store.relayed import MOST_PASSED_ON
 from pknd.store.salvage import salvage
 from pknd.store.sums import PeriodRow, add_to_sum, held_of
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 from tests.pknd.store.test_remarks import undo_migration
 
@@ -94,21 +94,11 @@ class Writer:
         return [decode_record(block) for (block,) in rows]
 
 
-@cache
-def empty_database() -> bytes:
-    """Migrated once, as that takes longer than the tests."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "pkn.db"
-        open_database(path).close()
-        return path.read_bytes()
-
-
 @contextmanager
 def database() -> Iterator[sqlite3.Connection]:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "pkn.db"
-        path.write_bytes(empty_database())
-        with closing(open_database(path)) as db:
+        with closing(new_database(path)) as db:
             db.execute("BEGIN")
             yield db
 

@@ -17,9 +17,9 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pknd.search.local import statistics_of
 from pknd.store.batch import Arrival, ingest_many
-from pknd.store.database import open_database
 from pknd.store.index.scores import Matches
 from pknd.store.ingest import Outcome, Status, ingest
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 ANNA, BRUNO, CHIARA = Person("Anna"), Person("Bruno"), Person("Chiara")
@@ -92,7 +92,7 @@ def _told(outcome: Outcome) -> tuple[Status, str, bytes | None]:
 
 
 def _store(path: Path) -> Any:
-    db = open_database(path)
+    db = new_database(path)
     ANNA.join(db)
     BRUNO.join(db)
     return closing(db)

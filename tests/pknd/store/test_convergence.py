@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pknd.store.database import open_database
 from pknd.store.ingest import ingest
 from pknd.store.records import Filter, get, listed
 from pknd.store.sums import PeriodRow, sums_at
 from pknd.store.versions import set_near
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
@@ -108,7 +108,7 @@ def histories(draw: st.DrawFn) -> list[Record]:
 
 
 def stored(folder: str, name: str, records: Sequence[Record]) -> tuple[State, set[Cid]]:
-    with closing(open_database(Path(folder) / name)) as db:
+    with closing(new_database(Path(folder) / name)) as db:
         db.execute("BEGIN")
         for person in PEOPLE:
             person.join(db)

@@ -20,6 +20,7 @@ from pknd.store.records import Filter, get, listed, tag_counts
 from pknd.store.remarks import remarks_on
 from pknd.store.removal import remove_records
 from pknd.store.versions import set_near
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 ANNA, BRUNO, CHIARA = PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
@@ -119,7 +120,7 @@ def trust_near(db: sqlite3.Connection) -> None:
 def stored(records: Sequence[Record]) -> State:
     with (
         tempfile.TemporaryDirectory() as folder,
-        closing(open_database(Path(folder) / "pkn.db")) as db,
+        closing(new_database(Path(folder) / "pkn.db")) as db,
     ):
         db.execute("BEGIN")
         for person in PEOPLE:

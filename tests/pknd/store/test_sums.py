@@ -24,6 +24,7 @@ from pknd.store.records import get
 from pknd.store.removal import remove_author, remove_expired
 from pknd.store.retract import retraction_of
 from pknd.store.sums import PeriodRow, ids_of_row, sums_at
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 DAY = 86_400_000
@@ -43,7 +44,7 @@ class SumsMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.folder = tempfile.TemporaryDirectory()
-        self.db = open_database(Path(self.folder.name) / "pkn.db")
+        self.db = new_database(Path(self.folder.name) / "pkn.db")
         self.db.execute("BEGIN")
         self.wire: dict[Cid, Record] = {}
         self.number = 0

@@ -19,13 +19,13 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import Sketch, encode_sketch, length_code, length_of_code, make_sketch
 from pknd.search.local import statistics_of
-from pknd.store.database import open_database
 from pknd.store.index import index, recent, runs
 from pknd.store.index.index import IndexReader, NewDocument, add_documents, remove_document
 from pknd.store.index.postings import classes_of, documents_of
 from pknd.store.index.scores import Matches
 from pknd.store.ingest import ingest
 from pknd.store.store import Store
+from tests.pknd.store.empty import new_database
 from tests.pknd.store.people import NOW, Person
 
 ANNA = Person("Anna")
@@ -80,7 +80,7 @@ def test_any_history_of_an_index_finds_what_is_in_it(
     seed: int, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     chance = random.Random(seed)
-    db = open_database(tmp_path_factory.mktemp("index") / "pkn.db")
+    db = new_database(tmp_path_factory.mktemp("index") / "pkn.db")
     held: Held = {}
     try:
         db.execute("BEGIN")

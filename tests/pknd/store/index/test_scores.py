@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import islice
 
 import pytest
@@ -66,10 +67,11 @@ def query_of(*stems: int, excluded: tuple[int, ...] = ()) -> Query:
 def best_of(documents: Sequence[tuple[Document, int]], query: Query, statistics: Statistics) -> Found:
     """All that match, best first, each document looked at."""
     terms, out = ([next(iter(t.stems)) for t in some] for some in (query.terms, query.excluded))
+    score_of = cache(partial(bm25, statistics=statistics))
     scores = {
-        doc: bm25([classes.get(stem) for stem in terms], length, statistics)
+        doc: score_of(tuple(map(classes.get, terms)), length)
         for doc, (classes, length) in enumerate(documents)
-        if not any(stem in classes for stem in out)
+        if classes.keys().isdisjoint(out)
     }
     return [(doc, score) for doc, score in sorted(scores.items(), key=lambda one: (-one[1], one[0])) if score]
 
