@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
+from pkn_protocol.values import value_class
 from pknd.keys.secrets import Keys
 from pknd.store.store import Store
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Environment:
     """`now` gives milliseconds since the epoch, `monotonic` seconds; `random_bytes` is the system's."""
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import stat
-from dataclasses import dataclass
 from pathlib import Path
 
 from platformdirs import user_data_dir
 
 from pkn_protocol.control.socket_rules import socket_path
+from pkn_protocol.values import value_class
 from pknd.errors import DomainError
 from pknd.store.lock import LOCK_NAME
 
@@ -23,7 +23,7 @@ class HomeUnusable(DomainError):
         super().__init__("home-unusable", message, hint)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Home:
     """Paths in one home; `folder` is absolute, with links resolved."""
 

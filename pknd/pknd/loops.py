@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.channel.network import Network
 from pknd.config.file import ConfigFile
@@ -68,7 +68,7 @@ class LateWrites:
             log.failure("daemon.write_failed", error)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LocalNetwork:
     """Loops that follow the local network: announce this device, and notice sleep and other addresses."""
 
@@ -106,7 +106,7 @@ class LocalNetwork:
         await self.reach.network_changed()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Upkeep:
     """Work that is due every few minutes."""
 

@@ -122,6 +122,8 @@ def _join(home: Home, invitation: Invitation) -> None:
 
 def load_daemon() -> Run:
     """Load the modules of the daemon, and return its function."""
+    # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Modules are no garbage.
     gc.disable()
     # Here and not above: --help and wrong usage need none of what the daemon loads.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
@@ -12,6 +11,7 @@ from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.people import Trust
 from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.values import value_class
 from pknd.channel.link import Link, LinkEnd
 from pknd.contents.block_provider import BlockProvider
 from pknd.contents.fetcher import Fetcher
@@ -35,7 +35,7 @@ from pknd.store.people import device_block
 from pknd.sync.service import REMOVED_BY_OWNER, Sync
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerHandlers:
     """Handlers for the network. Each passes its event to the services."""
 

@@ -22,6 +22,7 @@ from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd.advice import all_in_words
 from pknd.errors import DomainError
 from pknd.home import home_folder, open_home
@@ -82,7 +83,7 @@ class Repair:
     trust_as_of: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Owner:
     """The person whose home this is, and the device, as their keys say."""
 

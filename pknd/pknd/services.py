@@ -8,7 +8,6 @@ away, and must end their work then.
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable
-from dataclasses import dataclass
 from typing import Protocol
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
@@ -81,9 +80,10 @@ from pkn_protocol.control.work import (
     VerifyRequest,
     VerifySummary,
 )
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PayloadContent:
     """An item's content of `size` bytes: `chunks` gives exactly those from `first` on, before `last` (None:
     the end), each chunk verified; `name` a file name."""
@@ -96,7 +96,7 @@ class PayloadContent:
     last: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class QueryUpdate:
     """The result so far; `final` on the last one, and only there."""
 
@@ -390,7 +390,7 @@ class Lifecycle(Protocol):
         """Ask the daemon to end; returns at once."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Services:
     """Everything the routes call."""
 

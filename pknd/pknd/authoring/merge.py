@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
@@ -12,6 +11,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.text.merge import merge_tags, merge_values
+from pkn_protocol.values import value_class
 from pknd.authoring.edit import origin_of
 from pknd.authoring.link_targets import linked_items
 from pknd.authoring.publisher import Draft
@@ -29,7 +29,7 @@ from pknd.trust.circles import PRIVATE, PUBLIC
 _MARKDOWN = "text/markdown"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Merging:
     """Versions to merge into one of the item of `held`.
 

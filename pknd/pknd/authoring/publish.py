@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
+from pkn_protocol.values import value_class
 from pknd.authoring.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
 from pknd.authoring.link_targets import linked_items, names_of
 from pknd.authoring.places import canonical
@@ -40,7 +41,7 @@ from pknd.trust.circles import PRIVATE, PUBLIC
 from pknd.trust.view import PeopleView
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Given:
     """Content of a request with the fields that it names. For a file also how it was read, and its content
     without those fields."""
@@ -51,7 +52,7 @@ class Given:
     page: WebPage = field(default_factory=WebPage)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ToWrite:
     """Item to write, with notices for the user."""
 
@@ -59,7 +60,7 @@ class ToWrite:
     notes: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Unchanged:
     """Version that has all of the request already. `moved`: the old and new place of its file. `returned`:
     the file of an item that came back from friends."""

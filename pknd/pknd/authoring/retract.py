@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
+from pkn_protocol.values import value_class
 from pknd.authoring.places import canonical
 from pknd.authoring.publisher import Publisher
 from pknd.authoring.references import find_record, split_version
@@ -34,7 +34,7 @@ _AT_ONCE = 32
 """Retractions written together: they share transactions and syncs."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Planned:
     """Own item or remark to retract; `audience` is None for a public one."""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
@@ -14,13 +13,14 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.values import value_class
 from pknd.authoring.references import find_item
 from pknd.capture.captured import ItemKind
 from pknd.errors import DomainError
 from pknd.store.records import Held, get, versions
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Continued:
     """The version that a change was made from, and all that the next one replaces."""
 

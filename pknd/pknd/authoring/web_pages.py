@@ -7,7 +7,7 @@ import re
 import sqlite3
 import sys
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
@@ -15,6 +15,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import PDF, analysed_as
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
+from pkn_protocol.values import value_class
 from pknd.capture.changes import reader_of
 from pknd.capture.encodings import decode_page
 from pknd.capture.excerpts import clipped, excerpt_of
@@ -36,7 +37,7 @@ _HTML = ("text/html", "application/xhtml+xml")
 _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class WebPage:
     """Result of a fetch. `problem` says why there is no text. `is_private`: the address led into a private
     network."""

@@ -9,13 +9,13 @@ import sqlite3
 import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.values import value_class
 from pknd.backup.envelope import OpeningReader, SealingWriter, read_header
 from pknd.disk import drop_cached, sync_file, sync_path
 from pknd.errors import DomainError
@@ -34,7 +34,7 @@ _IN_ROW = 0
 _OWN_FILE = 2
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class MadeBackup:
     """Summary of a new backup. `lost`: own contents that are no longer on this machine, as their files
     changed."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import unicodedata
 from collections.abc import Callable
-from dataclasses import dataclass
 from hashlib import blake2b
 from typing import IO, TYPE_CHECKING
 
@@ -22,6 +21,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import RECORD_BYTES, TIME_MOST
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.signing import SIGNATURE_BYTES, Ed25519Key, SigningKey, verify
+from pkn_protocol.values import value_class
 from pknd.errors import DomainError
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class BackupDamaged(DomainError):
         super().__init__("backup-damaged", f"this backup cannot be used: {problem}", "use another one")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Header:
     """`boxes` hold the stream's key for the author and, with `salt`, for a passphrase."""
 

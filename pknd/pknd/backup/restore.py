@@ -9,11 +9,11 @@ import sqlite3
 import stat
 import tarfile
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_protocol.records.ids import BadId, Cid, cid_text, matches, parse_cid
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd.backup.create import Progress
 from pknd.backup.envelope import (
     BackupDamaged,
@@ -42,7 +42,7 @@ class SecretNeeded(DomainError):
         super().__init__("secret-needed", f"this backup opens with {what}", "give them on standard input")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Restored:
     """`made` is when the backup was made, in ms since 1970; `aside` where the home's earlier content is."""
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
+
+from pkn_protocol.values import value_class
 
 if TYPE_CHECKING:
     from pathspec import GitIgnoreSpec
@@ -14,7 +16,7 @@ if TYPE_CHECKING:
 _MOST_BYTES = 256 * 1024
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Patterns:
     """The patterns of one ignore file; `base` is the folder that they are about, with a slash at its end."""
 
@@ -23,7 +25,7 @@ class _Patterns:
     spec: GitIgnoreSpec
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class IgnoreRules:
     """The ignore files that hold in one folder, the outermost first."""
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 
+from pkn_protocol.values import value_class
 from pknd.capture.fields import Field, Value, flat, joined
 
 AUDIENCE = "audience"
@@ -82,7 +82,7 @@ _NOT = frozenset({"not", "non", "never", "no"})
 _TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Readers:
     """Who may read a text: `audience` None where it does not say, `reason` in words why it is narrower, and
     `warning` where the user has to mend something. `circle`: a name that is none of the three audiences, so

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pkn_protocol.records.limits import URL_BYTES
+from pkn_protocol.values import value_class
 from pknd.capture.captured import Captured, ItemKind
 from pknd.capture.dates import moment_of
 from pknd.capture.fields import Field, flat, joined
@@ -34,7 +35,7 @@ _ONCE = frozenset({*_TITLES, "dated", "date", "lang", "kind", "url"})
 _SHOWN_CHARS = 40
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Stated:
     """Meaning of the fields and tags of a text."""
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import struct
-from dataclasses import dataclass
 
+from pkn_protocol.values import value_class
 from pknd.capture.boxes import box_changes, is_boxes
 from pknd.capture.changes import BadFormat, Piece, Read, joined, pieces_of, reader_of
 from pknd.capture.pictures import JPEG, PNG, is_webp, jpeg_changes, png_changes, webp_changes
@@ -17,7 +17,7 @@ _RAW = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
 """Formats of cameras that hold a place and are not understood here."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Cleaned:
     """A file without traces.
 

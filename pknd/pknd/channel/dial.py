@@ -9,7 +9,6 @@ import os
 import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from hashlib import sha256
 from typing import Any
@@ -20,6 +19,7 @@ from aiohttp.client_proto import ResponseHandler
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.channel.greeting import greet_server, refuse
@@ -30,7 +30,7 @@ from pknd.channel.tls import certificate_key, client_context
 NONCE_BYTES = 32
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Dialled:
     """An authenticated WebSocket to a listener."""
 

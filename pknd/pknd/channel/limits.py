@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pkn_protocol.values import value_class
 
 KIB = 1024
 MIB = 1024 * KIB
@@ -11,7 +11,7 @@ PIECE_BYTES = 256 * KIB
 """Blocks are written in such pieces: over TLS several times faster than the library's file response."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Limits:
     """Times are in seconds, sizes in bytes. Tests shorten the times; nothing else changes them."""
 

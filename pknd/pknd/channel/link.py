@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
-from dataclasses import dataclass
 from itertools import chain, repeat
 from typing import NoReturn, TypeAlias
 
@@ -15,6 +14,7 @@ from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.channel.budgets import Meter
 from pknd.channel.frames import FrameSocket, SocketEnded
@@ -48,7 +48,7 @@ VIOLATIONS = frozenset(
 """Ends that are the other side's doing and are remembered; a slow or vanished peer has done nothing wrong."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LinkEnd:
     """Why a connection ended, and whether the peer said so."""
 

@@ -6,7 +6,7 @@ import asyncio
 import socket
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
@@ -25,6 +25,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.channel.blocks import BlockServer
 from pknd.channel.budgets import Bucket, Meter
@@ -393,7 +394,7 @@ class Network:
         return self._running.bulk, source
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Running:
     """What is there between `start` and `stop`."""
 

@@ -10,10 +10,11 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import CancelledError, Future
-from dataclasses import dataclass, field
+from dataclasses import field
 from hashlib import sha256
 
 from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, request_head
+from pkn_protocol.values import value_class
 from pknd.channel.limits import Limits
 
 _IDLE_SECONDS = 30.0
@@ -25,7 +26,7 @@ _PIECE_SECONDS = 0.25
 """As often as the owner looks at how far a transfer is. Over a fast way a piece is full long before."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class BlockSource:
     """Where a peer gives blocks: the SHA-256 of its certificate, and the token that opens them."""
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.channel.messages import Contact
+from pkn_protocol.values import value_class
 
 
 class Way(StrEnum):
@@ -19,7 +19,7 @@ class Way(StrEnum):
     """A friend passes the bytes on. The address of the connection is the friend's."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Route:
     """`contact` is the device that the connection was arranged with, `relay` the friend in the middle."""
 

@@ -11,7 +11,6 @@ import os
 import ssl
 import tempfile
 from collections.abc import Callable
-from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
 
@@ -26,6 +25,7 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import NameOID
 
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 
 # Certificates are made anew at each start and looked at only for their key, so dates do not matter.
 _FROM = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
@@ -34,7 +34,7 @@ _UNTIL = datetime.datetime(2120, 1, 1, tzinfo=datetime.UTC)
 _PASSWORD_BYTES = 32
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Certificate:
     """A certificate in PEM with its key; `digest` is the SHA-256 of its DER form."""
 

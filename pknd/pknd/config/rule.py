@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
+from pkn_protocol.values import value_class
 
-@dataclass(frozen=True, slots=True)
+
+@value_class
 class SettingRule:
     """How one setting is read. `default` is text to be parsed, or words when `parse` never sees it."""
 

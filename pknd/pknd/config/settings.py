@@ -10,7 +10,6 @@ import ipaddress
 import shutil
 import tomllib
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.limits import NAME_BYTES
 from pkn_protocol.search.rank import Weights
+from pkn_protocol.values import value_class
 from pknd.capture.language import LANGUAGE_HINT, language_tag
 from pknd.config.rank import RANK_SETTINGS, weights_of
 from pknd.config.rule import SettingRule, number_within
@@ -58,7 +58,7 @@ class BadValue(DomainError):
         )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Listen:
     """Address to listen on: `host` is an IP address, or None for all interfaces; port 0 is any free one."""
 
@@ -70,7 +70,7 @@ class Listen:
         return f"{host}:{self.port}"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Config:
     """The settings in effect. `name` None: the profile keeps the name it has. `max_disk` in bytes."""
 

@@ -10,10 +10,10 @@ import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future, wait
 from contextlib import suppress
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
+from pkn_protocol.values import value_class
 from pknd.environment import Environment
 from pknd.store.blocks import put_block, put_files
 from pknd.store.errors import translated
@@ -33,7 +33,7 @@ class ItemGone(Exception):
     """The item was retracted or forgotten while its content was being fetched."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReceivedBlock:
     """A verified block, in memory or in a file under another name."""
 

@@ -7,18 +7,18 @@ import os
 import sqlite3
 import stat
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.store.blocks import read_own_file
 from pknd.store.originals import OriginalChanged, lost_own_files
 from pknd.store.own_pieces import Piece, unpacked
 from pknd.store.store import Store
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Touched:
     """An own file of the size that it had, with another time; `parts` (position, CID) are read from it."""
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 import sqlite3
 from collections import OrderedDict
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.store.rows import select_in
 
 ROUNDS = 3
@@ -22,7 +22,7 @@ _STALE_S = 3600.0
 out before any of them was counted often enough."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Noted:
     row: int
     rounds: int

@@ -6,12 +6,13 @@ import asyncio
 import sqlite3
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pkn_protocol.control.devices import Duplicate, Duplicates, DuplicatesRequest
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record, Retraction
+from pkn_protocol.values import value_class
 from pknd.authoring.publisher import Publisher
 from pknd.authoring.returned_items import has_content
 from pknd.capture.files import capture_file, shown
@@ -22,7 +23,7 @@ from pknd.store.records import decoded, get
 from pknd.store.sources import Source, all_sources, put_sources
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Pair:
     """The version that a file has here, and one of another item with the same name, size and audience."""
 

@@ -6,7 +6,6 @@ import asyncio
 import sqlite3
 import time
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
 from functools import partial
 from hashlib import blake2b
 from importlib.metadata import version
@@ -22,6 +21,7 @@ from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd.channel.link import Link, LinkEnd
 from pknd.channel.network import Network
 from pknd.channel.peer_link import LinkClosed
@@ -74,7 +74,7 @@ def device_invitation(text: str, *, now: int) -> Invitation:
     return invitation
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class DeviceJoin:
     """One try to make a home a device of the inviter; `now` in ms since 1970.
 

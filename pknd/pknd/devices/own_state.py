@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import CONFIG, TRUST, UNSET, OwnSetting, own_setting, sign_setting
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.devices.topics import TOPICS, trust_since
 from pknd.environment import Environment
@@ -32,7 +32,7 @@ _SAFE_CONFIG = {"default_audience": b"private"}
 _UNKNOWN_AGE = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class OwnState:
     """The own state within one transaction. `config` has the person's settings as the file has them now."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from hashlib import blake2b
 from itertools import count
 
@@ -16,6 +16,7 @@ from pkn_protocol.records.fields import Fields, checked_list, checked_text
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
+from pkn_protocol.values import value_class
 from pknd.keys.secrets import Keys
 from pknd.peers.service import parse_address
 from pknd.people.devices import is_device_name
@@ -32,7 +33,7 @@ _TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Topic:
     """`read` gives the values by name. `write` takes one, and raises ValueError or DomainError if it is bad.
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
+
+from pkn_protocol.values import value_class
 
 _SPACE = "http://www.w3.org/2005/Atom"
 _LANG = "{http://www.w3.org/XML/1998/namespace}lang"
@@ -15,7 +16,7 @@ _NOT_IN_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]"
 _LATEST_MS = 253_402_300_799_000
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AtomMedia:
     """Recording, film, picture or file; `size` in bytes."""
 
@@ -24,7 +25,7 @@ class AtomMedia:
     size: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AtomEntry:
     """Entry of a feed. `id` never changes. `html` is clean; `summary` is plain text. Times are ms since 1970;
     `uri` names the author."""
@@ -43,7 +44,7 @@ class AtomEntry:
     media: Sequence[AtomMedia] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AtomFeed:
     """`url` is where the feed itself lies, `site` the page that it belongs to."""
 

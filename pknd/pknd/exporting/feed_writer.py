@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from hashlib import blake2b
 from urllib.parse import urlencode
 
@@ -15,6 +15,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import did_key, parse_did_key
+from pkn_protocol.values import value_class
 from pknd.environment import Environment
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.services import ItemsService, QueryService
@@ -37,7 +38,7 @@ def may_have(choice: FeedChoice, audience: str) -> bool:
     return choice.audience == PRIVATE or audience in _READ_BY.get(choice.audience, {PUBLIC, choice.audience})
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Chosen:
     """Items of a feed, newest first. `mark` changes whenever one of them does."""
 

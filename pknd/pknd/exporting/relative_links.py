@@ -8,10 +8,10 @@ from __future__ import annotations
 import html
 import posixpath
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from urllib.parse import quote, unquote
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.authoring.link_targets import named_item
 from pknd.authoring.names import Names
 from pknd.capture.links import FoundLink, LinkForm, found_links
@@ -19,7 +19,7 @@ from pknd.capture.links import FoundLink, LinkForm, found_links
 _NOTE = ".md"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Target:
     """An exported item that a text links to. `called` are its file's path as the text may have it, and other
     names; `path` is where it lies in the export. `is_as_before`: the text and it lie to each other as when

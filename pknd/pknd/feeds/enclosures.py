@@ -6,7 +6,7 @@ import asyncio
 import shutil
 import sqlite3
 from collections.abc import AsyncGenerator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
@@ -15,6 +15,7 @@ from pkn_protocol.control.feeds import Download
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
 from pknd.authoring.publisher import Draft, Publisher
 from pknd.authoring.references import find_item
 from pknd.capture.captured import ItemKind
@@ -34,7 +35,7 @@ _MOST_BACKLINKS = 100
 _SUFFIX_CHARS = 6
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Wanted:
     """An enclosure of an entry, the network of its feed, and the item of an earlier download."""
 

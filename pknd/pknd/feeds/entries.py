@@ -6,12 +6,12 @@ import sqlite3
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from hashlib import blake2b
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.values import value_class
 from pknd.authoring.publisher import Draft, Made
 from pknd.authoring.successors import replaced_by_next
 from pknd.capture.captured import Captured, ItemKind, first_line
@@ -42,7 +42,7 @@ _KINDS = {"audio": "Recording", "video": "Film", "image": "Picture"}
 _TITLE_CHARS = 80
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PlannedEntry:
     """An item to write for an entry, and what to remember of it once it has an id."""
 
@@ -51,7 +51,7 @@ class PlannedEntry:
     enclosures: tuple[Enclosure, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Plan:
     """`known` are entries that another feed has brought already; `listed` all that the feed has now."""
 

@@ -6,11 +6,12 @@ import asyncio
 import sqlite3
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.authoring.publisher import Made, Publisher
 from pknd.config.file import ConfigFile
@@ -43,7 +44,7 @@ _LOOK_AGAIN_SECONDS = 60.0
 _KEPT_AT_ONCE = 100
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Looked:
     """A feed after a look. `problem` None: all went well. `paused_until`: as its server asked."""
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.work import GoneFile
+from pkn_protocol.values import value_class
 from pknd.environment import Environment
 from pknd.folders.scan import Scan
 from pknd.importing.missing_files import gone_from
@@ -17,7 +18,7 @@ from pknd.store.folders import FollowedFolder
 from pknd.store.sources import places_below, sources_below
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Missing:
     """`paths` are those of published files that are not there. `renamed` has the earlier path of each renamed
     file, and `gone` the items of the others."""

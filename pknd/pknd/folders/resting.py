@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from pkn_protocol.values import value_class
+
 MOST_RESTS = 60
 """A file that keeps changing goes out after so many times the rest: an hour by default."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Sighting:
     """State of a file: `stamp` changes with each save, `content` only with another text. `age` is in
     seconds since its last change."""

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 
 import aiohttp
 from aiohttp import AddrInfoType
@@ -18,6 +17,7 @@ from aiohttp.abc import AbstractResolver
 from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.values import value_class
 from pknd.http_client.authorities import verifying_context
 from pknd.http_client.body import PACKED, BadBody, Sink, TooLong, read_body, stream_body
 from pknd.http_client.failures import TOO_NEAR, FetchError, broken, refused
@@ -30,7 +30,7 @@ _CONNECT_SECONDS = 10
 _SILENT_SECONDS = 15
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Limits:
     """Limits of one fetch: bytes after unpacking, seconds for everything together, and redirects."""
 
@@ -39,7 +39,7 @@ class Limits:
     redirects: int = 10
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Validators:
     """Marks of the version that an answer had. With them the next fetch gets only what is new."""
 
@@ -47,7 +47,7 @@ class Validators:
     last_modified: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Answer:
     """Answer of a web server.
 
@@ -63,6 +63,10 @@ class Answer:
     charset: str | None
     validators: Validators
     data: bytes | None
+
+
+_USUAL_LIMITS = Limits()
+_NO_VALIDATORS = Validators()
 
 
 class HttpClient:
@@ -87,8 +91,8 @@ class HttpClient:
         address: str,
         *,
         types: Collection[str] | None = None,
-        limits: Limits = Limits(),
-        validators: Validators = Validators(),
+        limits: Limits = _USUAL_LIMITS,
+        validators: Validators = _NO_VALIDATORS,
         found_in: Place = Place.THIS_MACHINE,
         sink: Sink | None = None,
     ) -> Answer:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import IgnoredFile, ImportRequest
+from pkn_protocol.values import value_class
 from pknd.capture.files import shown
 from pknd.capture.folder import FoundFile, walk
 from pknd.capture.secret_contents import secret_content
@@ -17,7 +18,7 @@ from pknd.errors import DomainError
 from pknd.trust.circles import PRIVATE, PUBLIC
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Chosen:
     """Files of a followed folder that a walk found before; an import takes these and walks no more.
 

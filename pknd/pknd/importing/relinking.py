@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Iterator, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.authoring.planning import Plan, kept_links, lacks_links, plan_file, with_links
 from pknd.authoring.publisher import Draft, Publisher
 from pknd.capture.captured import Captured
@@ -26,7 +26,7 @@ _BATCH_BYTES = 32 * 1024 * 1024
 """As an import's."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LateLinks:
     """A file, by its number, that may lack links to what has become an item since it was signed. `unchanged`:
     it was not signed by this import."""
@@ -35,7 +35,7 @@ class LateLinks:
     unchanged: bool
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Relinked:
     """How many of the late ones were seen to until now; in this step, how many unchanged files got a new
     version, and whose links could not be written."""

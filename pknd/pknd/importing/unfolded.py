@@ -25,6 +25,7 @@ from pkn_protocol.control.work import (
     PlannedFile,
     Progress,
 )
+from pkn_protocol.values import value_class
 from pknd.authoring.places import EXPORTS
 from pknd.capture.captured import Captured, ItemKind
 from pknd.capture.exports.formats import Format
@@ -39,7 +40,7 @@ _NOTE = "text/markdown"
 _Line = TypeVar("_Line", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Export:
     """Export that is imported from `file`, and was written out."""
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from hmac import compare_digest
 from typing import Protocol
 
@@ -15,6 +14,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.environment import Environment
 from pknd.errors import DomainError
@@ -25,7 +25,7 @@ Spend = Callable[[sqlite3.Connection], None]
 """Marks the invitation as used. It belongs into the transaction that admits the guest."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Guest:
     """Guest who has proved the secret. `name` is claimed by them, `petname` chosen by the inviter; `data` is
     what their message had for this kind of invitation. `again`: they were admitted before, and the answer may
@@ -117,7 +117,7 @@ class Host:
         return work
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PersonAdmission:
     """Admission of another person: the user trusts them from then on."""
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import dataclass
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.hashes import handle_proof, invitation_handle
+from pkn_protocol.values import value_class
 from pknd.channel.link import Link
 from pknd.channel.network import Network
 from pknd.channel.route import Route, Way, contact_of
@@ -17,7 +17,7 @@ from pknd.reach.service import Reach
 from pknd.reach.sockets import connect, show_ticket
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Introducers:
     """`reached` is told of an introducer that led to the inviter, so that it is dialled again later."""
 

@@ -15,6 +15,7 @@ from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import MINUTE_MS, REMEMBERED_MS, Invitation, Kind
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.channel.link import Link
 from pknd.channel.network import Network
@@ -49,7 +50,7 @@ _REASONS: Mapping[m.JoinState, str] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Inviter:
     """Inviter who admitted us. `name` is claimed by them, `petname` chosen by the user; `data` is what the
     reply had for this kind of invitation."""
@@ -72,7 +73,7 @@ class Acceptance(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PersonAcceptance:
     """Acceptance of another person's invitation: the user trusts them from then on."""
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
 from typing import Any
 
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item
+from pkn_protocol.values import value_class
 from pknd.channel.network import Network
 from pknd.store.blocks import is_complete
 from pknd.store.records import Held
@@ -17,7 +17,7 @@ from pknd.trust.circles import PUBLIC
 from pknd.trust.view import PeopleView
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Holders:
     """Connected devices by author; `own` is this one."""
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd.disk import sync_file, sync_path
 from pknd.errors import DomainError
 
@@ -37,7 +37,7 @@ class KeysUnusable(DomainError):
         super().__init__("keys-unusable", message, hint)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Keys:
     """`author_key` is None once the author's secret was removed from this machine."""
 

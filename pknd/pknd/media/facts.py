@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
+
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Facts:
     """`width` and `height` in pixels, as it is shown; `text` is all that can be read in it; `cover`: a
     recording has a picture."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from typing import Any
+
+from pkn_protocol.values import value_class
 
 MOST_ENTRIES = 100
 """Newest entries that are read of a feed. Some sites list all that they ever published."""
@@ -15,7 +17,7 @@ MOST_LISTED_FEEDS = 5_000
 _TIME_MOST = 2**48
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Enclosure:
     """Recording, film or file of an entry; `size` in bytes is what the feed claims, 0 where it says none."""
 
@@ -24,7 +26,7 @@ class Enclosure:
     size: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FeedEntry:
     """Entry of a feed. `id` is what the feed calls it, else its address, else empty. `text` is Markdown.
     `time`: when it was published, in ms since 1970."""
@@ -39,7 +41,7 @@ class FeedEntry:
     enclosures: tuple[Enclosure, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FeedFacts:
     """A feed with its newest entries, newest first. For a page, `feeds` are the addresses of its feeds, and
     `is_feed` is false."""
@@ -51,7 +53,7 @@ class FeedFacts:
     feeds: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ListedFeed:
     """Feed in an OPML file; `tags` are the folders that it lies in."""
 

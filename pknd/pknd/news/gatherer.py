@@ -19,6 +19,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.config.file import ConfigFile
 from pknd.environment import Environment
@@ -63,7 +64,7 @@ _Asked: TypeAlias = dict[int | Watcher, Question]
 """Standing questions: saved ones by their numbers, and those of whoever reads matches now."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Looked:
     """Result of a check: the last arrival, the news, and the matches for each reader."""
 

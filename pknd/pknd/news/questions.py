@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Collection, Hashable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Generic, TypeVar
 
 from pkn_protocol.control.errors import ErrorCode
@@ -15,6 +15,7 @@ from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, Query, parse_query
 from pkn_protocol.search.standing import StandingQueries
+from pkn_protocol.values import value_class
 from pknd.errors import DomainError
 from pknd.search.local import phrase_verdict
 from pknd.search.query_filters import admits, wanted_by
@@ -26,7 +27,7 @@ from pknd.trust.view import PeopleView
 K = TypeVar("K", bound=Hashable)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Question:
     """`words` without filters, `wanted` the filters; `after`: the last arrival that it does not look at."""
 

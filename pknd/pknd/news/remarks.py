@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.values import value_class
 from pknd.items.remarks import comments_of, named, shares_of
 from pknd.store.records import Held, get
 from pknd.trust.view import PeopleView
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ToldRemark:
     """The keys of `NewsLine` that are about a remark."""
 

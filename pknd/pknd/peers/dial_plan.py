@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.values import value_class
 from pknd.peers.dial_outcome import DialOutcome, delay_seconds
 
 Address = tuple[str, int]
@@ -37,7 +38,7 @@ _GOES_FIRST = {"inbound": 2, "mdns": 1}
 """Ways of being found whose targets make room for others first."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Dial:
     """Order to try these addresses until one answers. The answering device must be `expected`."""
 

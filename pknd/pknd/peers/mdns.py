@@ -6,7 +6,6 @@ import asyncio
 import ipaddress
 import socket
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from hashlib import blake2b
 
 import ifaddr
@@ -18,6 +17,7 @@ from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.values import value_class
 from pknd import log
 
 SERVICE = "_pkn._tcp.local."
@@ -37,7 +37,7 @@ OWN_SECONDS = 5.0
 _STOP_SECONDS = 1.0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FoundInstance:
     """An instance on the local network: where it listens, and the blinded id by which those who know its
     device recognise it."""

@@ -19,6 +19,7 @@ from pkn_protocol.records.model import (
     Record,
     Vouch,
 )
+from pkn_protocol.values import value_class
 from pknd.keys.secrets import Keys
 from pknd.store.own_settings import held_settings
 from pknd.store.removed_devices import remaining_ids
@@ -28,7 +29,7 @@ _MOST_SHOWN = 20
 _TITLE_CHARS = 200
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Cutoff:
     """The latest date and the latest arrival of a record that stays valid, in ms since 1970; None: any."""
 

@@ -6,10 +6,11 @@ import re
 import socket
 import subprocess
 import sys
-from dataclasses import dataclass
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Protocol
+
+from pkn_protocol.values import value_class
 
 LEASE_SECONDS = 3600
 """A port that a killed daemon left open closes after this time."""
@@ -25,7 +26,7 @@ class Refused(Exception):
     """The router understood, and did not open the port."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Route:
     """IPv4 addresses of the router, and of this machine as the router sees it."""
 
@@ -33,7 +34,7 @@ class Route:
     local: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Lease:
     """An open port on the router's outer side."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
 from hmac import compare_digest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.people import Trust
 from pkn_protocol.reach.addresses import as_observed, is_public
 from pkn_protocol.reach.hashes import handle_proof, sought_hash
+from pkn_protocol.values import value_class
 from pknd.channel.link import Link
 from pknd.channel.network import Network
 from pknd.channel.route import contact_of
@@ -25,7 +25,7 @@ PAIR_BURST, PAIR_RATE = 16, 0.5
 """Requests of one person that are passed on to one device: a quarter of all that may be sent there."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Wishes:
     people: frozenset[bytes]
     guests: frozenset[bytes]

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from pkn_protocol.channel.messages import ReachState
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 from pknd.channel.budgets import Bucket
 from pknd.channel.limits import KIB, MIB
 from pknd.config.file import ConfigFile
@@ -27,7 +28,7 @@ _PIECE_BYTES = 128 * KIB
 _DAY_MS = 24 * 3_600_000
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PipeLimits:
     """Pipes for one person and in all; bytes a second for one person, and bytes a day in all."""
 

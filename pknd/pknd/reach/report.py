@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.values import value_class
 from pknd.channel.network import Network
 from pknd.config.file import ConfigFile
 from pknd.peers.service import join_address
@@ -18,7 +19,7 @@ from pknd.trust.view import CurrentView
 _MOST_NAMED = 3
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReachReport:
     """Maker of the report from what the router and friends have said."""
 

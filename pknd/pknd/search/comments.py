@@ -9,7 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import fields, replace
 from itertools import islice
 from typing import TypeAlias, cast
 
@@ -23,6 +23,7 @@ from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.values import value_class
 from pknd.items.remarks import comments_of
 from pknd.search.local import LocalHit, phrase_verdict, rank_of
 from pknd.search.ratings import Ratings
@@ -44,7 +45,7 @@ _SHOWN = "SELECT rowid, author, item, time, expires FROM record WHERE kind = 'co
 _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ScoredComment:
     """The row of a comment, and what its words count for its item. `share`: what the author's words count;
     `whole`: it has all words of the query; `introducer`: the trusted person through whom its author is near,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
@@ -12,6 +11,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, text_stems, without_sketch
 from pkn_protocol.search.rank import rank
 from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
 from pknd.config.file import ConfigFile
 from pknd.contents.withheld_texts import WithheldTexts
 from pknd.environment import Environment
@@ -27,7 +27,7 @@ from pknd.store.web_pages import counted_page
 from pknd.trust.view import CurrentView, PeopleView
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Match:
     """Answer that may be shown, with its text score and the other factors of its rank.
 

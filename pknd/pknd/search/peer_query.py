@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass
 from hashlib import blake2b
 
 from pkn_protocol.channel import messages as m
@@ -20,6 +19,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
+from pkn_protocol.values import value_class
 from pknd.channel.fetching import fetch_records
 from pknd.channel.peer_link import PeerLink
 from pknd.environment import Environment
@@ -29,7 +29,7 @@ from pknd.store.removed_devices import is_void
 _SEEN_PERSON = b"pkn query seen 1"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerHit:
     """Verified record from a peer's answer, with the passage that the peer showed.
 

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TypeAlias, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 from pknd.store.index.changes import changes
 from pknd.store.index.index import IndexReader, Totals, collection
 from pknd.store.rows import select_in
@@ -25,7 +26,7 @@ LEAST_NEAR = 50
 """With fewer items of people within the horizon all that is held serves: words of so few say little."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LeftOut:
     """Documents that figures leave out, as a table by number, and the figures of the others: of `everything`
     that can be read here, and of what is `public`. None: the others are too few, and nothing is left out."""

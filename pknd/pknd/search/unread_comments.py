@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.search.comments import comment_terms
+from pkn_protocol.values import value_class
 from pknd.store.index.comments import add_comments
 from pknd.store.index.postings import IndexedTerms
 from pknd.store.records import get_row, versions
@@ -22,7 +22,7 @@ AT_ONCE = 200
 _AT_ONCE_CHARS = 256 * 1024
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReadComment:
     """A comment's id, and its terms by the row of its record."""
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.believed import PDF
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import plain_terms, terms_of, text_stems, without_sketch
 from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.values import value_class
 from pknd.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.capture.html import seen_text
 from pknd.contents.content import read_text
@@ -32,7 +32,7 @@ AT_ONCE_BYTES = 256 * 1024
 """… and about so much text: some tens of milliseconds of analysis."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Unread:
     """Document as it is now.
 
@@ -58,7 +58,7 @@ class Unread:
         return payload if is_due else None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Change:
     """Change of a document's postings: all of them `anew`, or the terms `added` and `dropped`."""
 

@@ -10,7 +10,6 @@ import os
 import sqlite3
 import stat
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
@@ -18,6 +17,7 @@ from typing import NamedTuple
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import Cid, cid_text, matches
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, seal_chunk
+from pkn_protocol.values import value_class
 from pknd import log
 from pknd.store.files import BlockFiles
 from pknd.store.originals import (
@@ -36,7 +36,7 @@ IN_ROW_BYTES = 64 * 1024
 _ROW, _FILE, _OWN_FILE = 0, 1, 2
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class OwnFile:
     """An own file that stays where it is; its chunks are made from it again when they are asked for.
     `pieces` make up the content where that is not the whole file."""

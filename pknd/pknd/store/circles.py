@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from dataclasses import dataclass
 from functools import lru_cache
 
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import Roster, open_roster
+from pkn_protocol.values import value_class
 from pknd.store.records import decoded
 from pknd.store.settings import put_setting
 
@@ -18,7 +18,7 @@ _CHOICE, _IN = "circle:", b"in"
 """Settings with the user's choices about circles of others."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Epoch:
     key: EpochKey
     author: AuthorId

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 from pknd.store.rows import parts, select_in
 
 _FEED = (
@@ -18,7 +18,7 @@ _ENTRY = "feed, guid, address, digest, item, record, written, expires, listed"
 _AT_ONCE = 500
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoredFeed:
     """Times in ms. `every` None: as often as the setting says. `due` None: the feed has ended."""
 
@@ -38,7 +38,7 @@ class StoredFeed:
     problem: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoredEntry:
     """An entry and the version that came of it; see the schema."""
 
@@ -53,7 +53,7 @@ class StoredEntry:
     listed: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoredEnclosure:
     """Recording, film or file of an entry; `size` as the feed says, 0 where it says none."""
 

@@ -6,13 +6,13 @@ A floor only rises, and what lies below it goes in one piece, so that forgetting
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 from pknd.store.removal import Removal, remove_records
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Floor:
     """The lowest record that is kept: its claimed time in ms, and its id among those of the same time."""
 

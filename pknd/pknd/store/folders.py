@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
 from pathlib import Path
 
+from pkn_protocol.values import value_class
 from pknd.store.rows import insert_rows
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FollowedFolder:
     """`audience` is as the user asked for it; a file without one gets `usual`. Files go out after `rest`
     seconds without a change. `is_mount`: it was a mount point when the user followed it."""

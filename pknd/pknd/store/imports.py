@@ -6,17 +6,17 @@ import json
 import os
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.store.rows import insert_rows
 
 KEPT = 10
 """Imports whose items are remembered."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LastImport:
     """`began` in ms; `paths` are the files and folders that were imported; `items` the new items that are
     still held, in no particular order."""

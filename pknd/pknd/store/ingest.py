@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
-from dataclasses import dataclass
 
 from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -28,6 +27,7 @@ from pkn_protocol.records.model import (
 )
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
 from pknd.store.arrivals import note_arrivals
 from pknd.store.erasure import erasure_needed
 from pknd.store.index.index import add_document
@@ -102,7 +102,7 @@ def _take_inner(
     return _apply(db, inner, _Place(rowid, outer.scope, head, outer.now), near, text)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Place:
     """Where a record was inserted; `head`: as its item's only version, which needs no comparison."""
 

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
 from typing import Any
 
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 from pknd.store.erasure import erasure_needed
 
 _MOST_TOLD = 10
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SavedInvitation:
     """An invitation with its history. `own`: made here. Times are in ms.
 

@@ -7,7 +7,8 @@ in small steps: erase what it leaves in the unused part of a page, and look for 
 from __future__ import annotations
 
 import struct
-from dataclasses import dataclass
+
+from pkn_protocol.values import value_class
 
 _HEADER_BYTES = 100
 """Page 1 begins with the header of the file; its B-tree follows."""
@@ -29,7 +30,7 @@ class PageDamaged(Exception):
         super().__init__(f"page {number}: {problem}")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Layout:
     """What the header of a file says: bytes of a page, those in use, and whether there are pointer maps."""
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import value_class
 
 MOST_ADDRESSES = 8
 """Addresses remembered for a peer, the latest that worked first."""
 MOST_PEERS = 10_000
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerRow:
     device: DeviceId
     author: AuthorId | None

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 import time
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
+from pkn_protocol.values import value_class
 from pknd.store.own_settings import shares_state
 from pknd.store.records import of_kind
 from pknd.store.settings import put_setting
@@ -17,7 +17,7 @@ _CHOSEN = "chosen:"
 """Settings with the petname that the user last typed for a person."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Opinion:
     """`trust` is trusted, blocked, or none of somebody who has a petname from before."""
 

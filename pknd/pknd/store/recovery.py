@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from itertools import groupby
 
 from pkn_protocol.records.circles import EpochKey
@@ -22,6 +21,7 @@ from pkn_protocol.records.recovery import (
 )
 from pkn_protocol.records.rosters import named_circles
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 from pknd.store.circles import add_epoch, end_epoch, rosters
 from pknd.store.other_devices import take_state
 from pknd.store.own_settings import shares_state
@@ -46,7 +46,7 @@ _SERIES_KEPT = 2
 """The current series and the one before it: the first record of the current one may not have spread yet."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RecoveryProgress:
     """The database lacks own records that friends may hold; times in ms since 1970.
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 
 from pkn_protocol.records.circles import circle_of_one
@@ -16,6 +15,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import INNER_BYTES
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
+from pkn_protocol.values import value_class
 from pknd.store.people import device_block
 from pknd.store.records import ITEM_KIND_LIST, current, decoded, get
 from pknd.store.removed_devices import is_void
@@ -46,7 +46,7 @@ def opened(block: bytes) -> Relayed | None:
     return open_relayed(decoded(block))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Due:
     """A remark, or the retraction of one, that is to be passed on to the `audience` of an item."""
 
@@ -55,7 +55,7 @@ class Due:
     audience: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Outdated:
     """An own `relayed` record that is to be taken back. `retraction`: by the remark's author, if there is one
     to pass on."""

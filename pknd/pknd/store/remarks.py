@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from pkn_protocol.control.items import MOST_RATINGS_BY
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
 from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.values import value_class
 from pknd.store.records import BY_NEAR, COLUMNS, IN_CIRCLE, Held, get_row, held_of_row
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
@@ -125,7 +125,7 @@ def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) 
     return [held_of_row(row) for row in rows]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Remarks:
     """The remarks on an item that count, the oldest first. Taggings and ratings are by the user, by people
     near, and in circles. `rated` is the number and the sum of the ratings; `ratings` has author and value of

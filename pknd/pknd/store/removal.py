@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.values import value_class
 from pknd.store.erasure import IN_FILE, file_unneeded
 from pknd.store.index.index import remove_document
 from pknd.store.records import get_row
@@ -16,7 +16,7 @@ from pknd.store.sums import PeriodRow, take_from_sum
 from pknd.store.versions import refresh_item
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Removal:
     """How many records went; files of blocks follow once the transaction is committed."""
 

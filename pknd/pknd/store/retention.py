@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.quotas import Quota, QuotaEntry
 from pkn_protocol.trust.quotas import floor_of as lowest_that_fits
+from pkn_protocol.values import value_class
 from pknd.store.floors import Floor, forget_below
 from pknd.store.removal import drop_payload, remove_author
 
@@ -16,7 +16,7 @@ BEYOND_HORIZON = 4
 """The distance that strangers count as: farther than anybody within the horizon."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Usage:
     """Bytes on disk: of one's own records and blocks, and of all the rest with all indexes."""
 
@@ -24,7 +24,7 @@ class Usage:
     others: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Stranger:
     """An author beyond the horizon: when a record or a device of theirs was last here (ms), bytes held."""
 

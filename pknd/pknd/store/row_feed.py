@@ -12,11 +12,11 @@ import contextlib
 import sqlite3
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from hashlib import sha256
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowName
+from pkn_protocol.values import value_class
 
 _TRIES = 25
 _PAUSE_SECONDS = 0.004
@@ -52,7 +52,7 @@ _NOTES = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowNews:
     """What one commit changed. `version` counts the commits that changed rows since the store was opened."""
 

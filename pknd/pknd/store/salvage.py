@@ -17,6 +17,7 @@ from pkn_protocol.records.circles import CannotOpen, EpochKey, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, matches
 from pkn_protocol.records.model import Sealed
+from pkn_protocol.values import value_class
 from pknd.store.batch import Arrival, ingest_many
 from pknd.store.blocks import put_block, put_files, set_complete
 from pknd.store.erasure import erasure_needed
@@ -166,7 +167,7 @@ def _remove_retracted(target: sqlite3.Connection) -> None:
         forget_sources(target, Cid(item))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Row:
     """A record that travels; `cited`: the number of the row that has its content."""
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
+
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoredServedFeed:
     """`choice` says in JSON which items; `made` in ms since 1970."""
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from pkn_protocol.reconciliation.sums import STANDING_PERIOD, PeriodSum, counts_at, period_of, sum_of
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeriodRow:
     """A period of one author in one scope (empty: public; else a circle's tag)."""
 
@@ -34,7 +34,7 @@ def take_from_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: int) -
     _change(db, row, -1, -sum_of([cid]).value, -size)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class HeldAmount:
     """How much of an author travels, apart from what is standing: records, and bytes of their blocks."""
 

@@ -14,12 +14,12 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
 from types import MappingProxyType
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
 from pknd.store.index.index import add_document, remove_document
 from pknd.store.records import ITEM_KIND_LIST, get_row
 from pknd.store.web_pages import reindex_pages
@@ -28,7 +28,7 @@ PUBLIC_SCOPE = b""
 _PAGE = "page"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Version:
     rowid: int
     cid: bytes

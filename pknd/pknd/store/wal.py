@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 import numpy.typing as npt
 
+from pkn_protocol.values import value_class
 from pknd.store.pages import Layout, PageDamaged
 
 _HEADER = struct.Struct(">8I")
@@ -27,7 +27,7 @@ _PAGE_SIZES = frozenset(1 << power for power in range(9, 17))
 _Words = npt.NDArray[np.uint32]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Frames:
     """Some frames in a row.
 
@@ -42,7 +42,7 @@ class _Frames:
     raw: npt.NDArray[np.uint8]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LogDamage:
     """The first damaged frame, numbered from 1, of a log with these salts."""
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 from pknd.store.arrivals import last_arrival
 from pknd.store.erasure import erasure_needed
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SavedWatch:
     """`query` is as typed, filters included; the other fields are what it and its options filter by, looked
     up when it was saved. Times in ms. It looks at what came after the arrival `after`."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Protocol
 
 from pkn_protocol.control.people import Trust
@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.rosters import NamedCircle, named_circles
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
+from pkn_protocol.values import value_class
 from pknd.store.circles import choices_of_circles, rosters
 from pknd.store.doubted_authors import all_doubted
 from pknd.store.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
@@ -20,7 +21,7 @@ from pknd.store.removed_devices import removed_devices
 from pknd.trust.circles import TRUSTED
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeopleView:
     """Made anew whenever trust, a vouch or a profile changes; read by everybody, changed by nobody."""
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from difflib import SequenceMatcher
+
+from pkn_protocol.values import value_class
 
 _WORDS = re.compile(r"\s+|[^\s]+")
 _HUNK = re.compile(r"^@@ .* @@")
@@ -14,7 +15,7 @@ _MOST_PAIRS = 4_000_000
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Piece:
     """Some words: `was` is empty for what is the same, `now` is what stands there."""
 
@@ -23,7 +24,7 @@ class Piece:
     now: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Place:
     """One place of a text, with what changed in it; without a change it is there for orientation."""
 
@@ -75,7 +76,7 @@ def _words(before: list[str], after: list[str], *, finely: bool) -> Iterator[Pie
             yield Piece(was="".join(before[a:b]), now="".join(after[c:d]))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Choice:
     """A part of a merged text: either `text`, which both have, or two wordings by `names`."""
 

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -17,6 +17,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.values import value_class
 from pknd.errors import DomainError
 from pknd.web.face import FACE, Face, field, go_to
 
@@ -44,7 +45,7 @@ def routes() -> list[web.RouteDef]:
     ]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Wanted:
     """A search as its address has it."""
 

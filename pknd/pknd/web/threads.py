@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.control.items import Comment
 from pkn_protocol.control.threads import in_threads, unfolded
+from pkn_protocol.values import value_class
 from pknd.web.face import Near
 from pknd.web.words import Speaker
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Said:
     """A comment in its thread; `to` names the person whom it answers."""
 
@@ -20,7 +20,7 @@ class Said:
     to: str | None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Threads:
     """`folded` are the comments that are shown when asked for."""
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.values import value_class
 
 _MONTHS = (
     "January", "February", "March", "April", "May", "June", "July", "August", "September", "October",
@@ -26,7 +26,7 @@ STRANGER = 3
 """How far a name stands from the text: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Speaker:
     """A person as the margin shows them: `note` stands under the name."""
 

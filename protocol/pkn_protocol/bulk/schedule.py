@@ -17,12 +17,13 @@ from typing import Generic, TypeVar
 from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
+from pkn_protocol.values import value_class
 
 Source = TypeVar("Source")
 """Told apart by hash and equality."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Rules:
     """Times in seconds."""
 
@@ -66,7 +67,7 @@ class Rules:
     """In a row, after which a source counts as gone until it joins again."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AskHolder(Generic[Source]):
     """Ask a source which of these it has; answer with `told`."""
 
@@ -74,7 +75,7 @@ class AskHolder(Generic[Source]):
     cids: tuple[Cid, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FetchFrom(Generic[Source]):
     """Fetch a block; answer with `came` or `lost`, in between with `moved`."""
 
@@ -82,7 +83,7 @@ class FetchFrom(Generic[Source]):
     cid: Cid
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class GiveUp(Generic[Source]):
     """Stop a fetch, and answer with `lost`; another source will go on."""
 

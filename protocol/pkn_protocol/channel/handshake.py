@@ -14,7 +14,6 @@ token are passed in.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from hashlib import sha256
 
 from pkn_protocol.channel.codec import encode_message
@@ -25,6 +24,7 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import Ed25519Key, is_valid_public_key, verify
+from pkn_protocol.values import value_class
 
 LEAST_VERSION = 2
 GREATEST_VERSION = 2
@@ -33,7 +33,7 @@ CLIENT = b"client"
 SERVER = b"server"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Local:
     """This end: its keys, its `device` record, the SHA-256 of its certificate, the port on which it gives
     blocks (0: none), and the versions that it speaks."""
@@ -60,7 +60,7 @@ class Local:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerAuthenticated:
     """The other end is proved. `transcript` (32 bytes) is the same on both sides and on no other
     connection; `token` opens the peer's blocks over HTTP at `port`, where `certificate` (SHA-256) is

@@ -6,11 +6,11 @@ A message is a DAG-CBOR map with its type in `t`, a request's number in `q` or t
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
+from pkn_protocol.values import value_class
 
 MOST_FETCHED = 256
 MOST_PARTS = 4096
@@ -43,7 +43,7 @@ PASSAGE_BYTES = 1024
 REASON_BYTES = 256
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Hello:
     """Opens the handshake on both sides: the range of versions spoken, keys, a nonce of 32 bytes; the
     SHA-256 of the certificate and the port under which blocks can be had (0: none)."""
@@ -58,7 +58,7 @@ class Hello:
     port: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Proof:
     """The client's signature over the transcript, its `device` record, the token for its blocks; and whether
     it holds the server's `device` record, which then need not be sent."""
@@ -69,7 +69,7 @@ class Proof:
     knows: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Welcome:
     """The server's signature, its `device` record (empty: the client holds it), and the token for blocks over
     HTTP."""
@@ -79,23 +79,23 @@ class Welcome:
     token: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Close:
     code: int
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Ping:
     """A request; answered by `Pong` at once."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Pong:
     pass
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class WantEntry:
     """An author by its keyed 8-byte hash, and the lowest (time, id) that is wanted of it."""
 
@@ -103,7 +103,7 @@ class WantEntry:
     floor: tuple[int, Cid] | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Want:
     """Which authors are wanted: version `number`, whole (`base` 0) or as changes to version `base`."""
 
@@ -114,14 +114,14 @@ class Want:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Circles:
     """Proofs of membership, one a circle's epoch, in random order."""
 
     proofs: tuple[bytes, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Compare:
     """Begins comparison `number` at an instant, over the wants of these versions; `root` of all rows."""
 
@@ -132,12 +132,12 @@ class Compare:
     root: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Same:
     number: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Stale:
     """The comparison named a version of a want that is no longer, or not yet, the one here."""
 
@@ -157,7 +157,7 @@ class Form(IntEnum):
     """A hash of all of it, 16 bytes."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Rows:
     """The responder's rows, `total` in all: the next symbols of their code, or their list (SHORT)."""
 
@@ -168,7 +168,7 @@ class Rows:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class MoreRows:
     """Asks for that many more symbols of the rows' code, or with 0 for their list."""
 
@@ -176,7 +176,7 @@ class MoreRows:
     count: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Group:
     """Rows of one author in one scope that differ, and their ids on the sender's side, `total` in all."""
 
@@ -188,7 +188,7 @@ class Group:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Groups:
     """The initiator's groups, numbered from 0 on over all messages; `rows` are the first 4 bytes of the items
     of those rows that the responder has and the initiator has not, or not so."""
@@ -199,7 +199,7 @@ class Groups:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class IdsAsk:
     """Of group number `group`: `count` more symbols, or (count 0) another form of its ids."""
 
@@ -208,14 +208,14 @@ class IdsAsk:
     count: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class MoreIds:
     number: int
     asks: tuple[IdsAsk, ...]
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Part:
     """Of group number `group`: what follows of its data in a form."""
 
@@ -224,7 +224,7 @@ class Part:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Parts:
     """The initiator's answer to `MoreIds`."""
 
@@ -233,7 +233,7 @@ class Parts:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowIds:
     """All ids of a row that the other side does not have."""
 
@@ -244,7 +244,7 @@ class RowIds:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Lacks:
     """Ends a comparison: what the responder holds and the initiator lacks."""
 
@@ -254,7 +254,7 @@ class Lacks:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ShortIds:
     """Records of one author, by its hash, named by short ids."""
 
@@ -262,7 +262,7 @@ class ShortIds:
     shorts: tuple[ShortId, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Fetch:
     """A request for records, by id or by author and short id; `devices` asks for the `device` records of
     their authors too."""
@@ -272,7 +272,7 @@ class Fetch:
     shorts: tuple[ShortIds, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Records:
     """Blocks of records; a retracted id is answered with its retraction. `missing` are ids that are not held
     or not for the asker; short ids without a record are passed over."""
@@ -282,7 +282,7 @@ class Records:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Push:
     """New records of one author, for those who want it. `hops`: from whoever published them to the receiver;
     0: not known."""
@@ -292,7 +292,7 @@ class Push:
     hops: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Announced:
     """New records of one author that the sender has; `hops` as in a push of them."""
 
@@ -301,7 +301,7 @@ class Announced:
     hops: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Announce:
     """New records that the receiver may have in full for a `graft`."""
 
@@ -316,7 +316,7 @@ class Tree(IntEnum):
     EVERYBODY = 2
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Graft:
     """Asks for announced records of an author, none or more, and for the next ones in full as `tree` says."""
 
@@ -325,7 +325,7 @@ class Graft:
     tree: Tree
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Prune:
     """Of the author's next records ids are enough, or of everybody's."""
 
@@ -333,14 +333,14 @@ class Prune:
     tree: Tree
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Grants:
     """Grants of the sender's circles, for members."""
 
     blocks: tuple[bytes, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Own:
     """Records of a person's own state, for their other devices. With `more` the batch goes on."""
 
@@ -348,7 +348,7 @@ class Own:
     more: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Refused:
     """Records that were not taken; they are left out of this connection's sums."""
 
@@ -356,42 +356,42 @@ class Refused:
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Have:
     """A request: which of these blocks are held, and may be had?"""
 
     cids: tuple[Cid, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Holds:
     """A byte for each, 1 or 0."""
 
     held: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Get:
     """A request for small blocks."""
 
     cids: tuple[Cid, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Blocks:
     """Those that are given, in any order."""
 
     blocks: tuple[bytes, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class QueryTerm:
     word: str
     stems: tuple[int, ...]
     frequency: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Ask:
     """A request: a query with the asker's statistics and what it may still cost."""
 
@@ -416,7 +416,7 @@ class Ask:
     """Those who are asked already, as 8-byte hashes keyed by the query's id: a forwarder leaves them out."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AnswerHit:
     """`score` in thousandths; `passage` as the holder shows it, with pairs of places to mark; `confirmed`:
     phrases were found in the text."""
@@ -428,7 +428,7 @@ class AnswerHit:
     confirmed: bool
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Answers:
     hits: tuple[AnswerHit, ...]
     asked: int
@@ -448,7 +448,7 @@ class JoinState(IntEnum):
     """The inviter's machine cannot admit anybody at the moment."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Join:
     """A request: admit the sender, who proves the secret of an invitation. `name` is what they call
     themselves; `data` is for invitations of other kinds."""
@@ -458,7 +458,7 @@ class Join:
     data: bytes = b""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Joined:
     """The reply to `Join`. `name` and `data` as there."""
 
@@ -471,7 +471,7 @@ Endpoint: TypeAlias = tuple[str, int]
 """An IP address and a port."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Contact:
     """A device and its author."""
 
@@ -479,7 +479,7 @@ class Contact:
     author: AuthorId
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Offer:
     """Ways to one side: it punches from `port` (0: not at all) of its public `hosts`, and may be dialled at
     `listeners`."""
@@ -489,7 +489,7 @@ class Offer:
     listeners: tuple[Endpoint, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Seek:
     """Hashes of the `people` whom the sender wants to meet, and of the `guests` among them whom it has
     invited; `handles` of its open invitations. It replaces the one before."""
@@ -499,7 +499,7 @@ class Seek:
     handles: tuple[bytes, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Present:
     """Devices that the receiver can meet through the sender. `seen` is the receiver's public address,
     `listeners` are the sender's. It replaces the one before."""
@@ -511,7 +511,7 @@ class Present:
     helper: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Introduce:
     """A request: pass this offer on to a device, and bring back its own."""
 
@@ -519,7 +519,7 @@ class Introduce:
     offer: Offer
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Meet:
     """A request: the offer of `caller`, or of the sender. The reply takes `wait_ms` from the sender to the
     caller."""
@@ -529,7 +529,7 @@ class Meet:
     wait_ms: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Relay:
     """A request for a pipe to a device, or to the inviter whose invitation is proved."""
 
@@ -537,7 +537,7 @@ class Relay:
     proof: bytes | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Come:
     """A request: connect to the sender with this ticket, and be the server there for `caller`, or for the
     sender. `handle` is the invitation that the caller has proved."""
@@ -556,7 +556,7 @@ class ReachState(IntEnum):
     """The bytes of this day are used up."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Arranged:
     """The reply to `Introduce` and `Meet` with an offer, to `Relay` with a ticket, and to `Come`."""
 
@@ -565,14 +565,14 @@ class Arranged:
     ticket: bytes | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Cancel:
     """The request of this number is no longer waited for."""
 
     request: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Unsupported:
     """The reply to a request of a type that is not known."""
 
@@ -626,7 +626,7 @@ Message: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Envelope:
     """A message with the number of the request that it is, or that it replies to."""
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
 from pkn_protocol.channel.messages import Tree
@@ -32,7 +31,7 @@ class Interests(Protocol):
         """Whether an author's records are taken from a neighbour, and the neighbour gets them itself."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SendPush:
     """Send these records of one author in full, as one message. `hops`: from whoever published them to that
     neighbour; 0: not known."""
@@ -43,7 +42,7 @@ class SendPush:
     hops: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Names:
     """Records of one author that can be had; `hops` as in a push of them."""
 
@@ -52,7 +51,7 @@ class Names:
     hops: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SendAnnounce:
     """Tell that these records can be had."""
 
@@ -60,7 +59,7 @@ class SendAnnounce:
     lists: tuple[Names, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SendGraft:
     """Ask for these records, and for the next ones in full as `tree` says."""
 
@@ -70,7 +69,7 @@ class SendGraft:
     tree: Tree
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SendPrune:
     """Say that of the author's next records, or of everybody's, ids are enough."""
 
@@ -79,14 +78,14 @@ class SendPrune:
     tree: Tree
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class CompareDue:
     """More has happened than can be told one by one: a comparison is cheaper."""
 
     device: DeviceId
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Charge:
     """A neighbour caused work that brought nothing, `amount` records' worth."""
 
@@ -95,7 +94,7 @@ class Charge:
     amount: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class WakeAt:
     """Call `timer` at this time; replaces the one before."""
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class BroadcastLimits:
     """A simulation may take others than a daemon; what goes over the wire is bounded in `messages`."""
 

@@ -9,10 +9,10 @@ fill it with inventions.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
-from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 
 Key = TypeVar("Key", bound=Hashable)
 """A device, or whatever its owner knows of one that was not recognised yet."""
@@ -20,7 +20,7 @@ HOLDERS = 2
 """Neighbours that are to hold each wanted author."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ViewLimits:
     """Numbers of neighbours; times in seconds."""
 
@@ -40,7 +40,7 @@ class ViewLimits:
     """So soon as long as a wanted author is held by no neighbour, though somebody is known who does."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NeighbourCandidate(Generic[Key]):
     """Somebody who may become a neighbour. `holds`: authors that are to be had there, as far as is known."""
 

@@ -33,7 +33,6 @@ This is Plumtree ("Epidemic Broadcast Trees", Leitão, Pereira, Rodrigues 2007) 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.channel.messages import Tree
 from pkn_protocol.gossip.announcements import Announcements, Parcels
@@ -53,9 +52,10 @@ from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.gossip.trees import Trees
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, short_id
 from pkn_protocol.sync.spreading import How
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Counts:
     """How much a machine holds: records and neighbours."""
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import decode, encode
@@ -12,6 +10,7 @@ from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import SigningKey
+from pkn_protocol.values import value_class
 
 PUBLIC_NAME = "this device"
 """The name in every `device` record. Everybody can read these, so they say nothing about the machine."""
@@ -21,7 +20,7 @@ _SIGNATURE_BYTES = 64
 _MOST_RECORDS = 8
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Consent:
     """A device's signed consent to belong to an author, at a `time` in ms since 1970."""
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
 from hashlib import blake2b, sha256
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 
 VERSION = 1
 SECRET_BYTES = 16
@@ -61,7 +61,7 @@ class BadInvitation(ValueError):
         self.flaw = flaw
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Address:
     """Place where the inviter listens. `host` is an IP address or a host name."""
 
@@ -69,7 +69,7 @@ class Address:
     port: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Invitation:
     """`key_hash` names the inviter's author key. `expires` is in ms since 1970, a whole minute."""
 

@@ -14,7 +14,6 @@ when the machine asks, and abandons a comparison that does not end.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TypeAlias
 
@@ -48,6 +47,7 @@ from pkn_protocol.reconciliation.row_codes import RowDifference, RowSolver, RowS
 from pkn_protocol.reconciliation.rows import NAME_BYTES, ConnectionRoot, Key, SumTable, comparison_key
 from pkn_protocol.reconciliation.short_ids import DIGEST_BYTES, are_distinct, cut, shorts_of
 from pkn_protocol.records.ids import Cid, ShortId, record_cid
+from pkn_protocol.values import value_class
 
 MOST_LISTED_IDS = 1_000_000
 """In one comparison and direction; rows that would exceed it wait for the next one."""
@@ -59,14 +59,14 @@ class NeedRows(Enum):
     ALL = auto()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NeedIds:
     """The owner shall give the ids of these rows to `own_ids`, newest first in each row."""
 
     rows: tuple[Key, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LackingRow:
     """Ids of one author in one scope that are held there and not here, by short id or whole.
 
@@ -79,7 +79,7 @@ class LackingRow:
     ids: tuple[ShortId | Cid, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Lacking:
     """The comparison is done: what is held there and not here, in the order to fetch it.
 

@@ -6,7 +6,6 @@ The responder tells its rows, as symbols or as a list; the initiator finds the d
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 import numpy as np
 
@@ -18,9 +17,10 @@ from pkn_protocol.reconciliation.rateless import Decoder, Encoder
 from pkn_protocol.reconciliation.rows import MOST_COMPARED_ROWS, NAME_BYTES, Key, SumTable, row_items
 from pkn_protocol.reconciliation.siphash import ITEM_BYTES, Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES, Symbols
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowDifference:
     """Own rows that the other side has not, or not so; and the names of the other side's, 4 bytes each."""
 

@@ -7,13 +7,13 @@ constant work, the order does not matter, and at this width no set can be found 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import lru_cache
 from hashlib import sha256, shake_256
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.values import value_class
 
 SUM_BYTES = 256
 _MODULUS = 1 << (8 * SUM_BYTES)
@@ -54,7 +54,7 @@ def counts_at(time: int, expires: int | None, at: int) -> bool:
     return time <= at and (expires is None or expires > at)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeriodSum:
     """How many records a period has, and the sum of their ids."""
 

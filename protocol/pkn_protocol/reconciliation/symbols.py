@@ -7,13 +7,13 @@ differences as it is long enough for. The rule for the next index is in whole nu
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.reconciliation.siphash import Words
+from pkn_protocol.values import value_class
 
 SYMBOL_BYTES = 17
 """Exclusive or of items 8, of their checks 8, how many they are modulo 256."""
@@ -29,7 +29,7 @@ _ONE, _TWO = np.uint64(1), np.uint64(2)
 _BEYOND = np.uint64(MOST_SYMBOLS * (MOST_SYMBOLS + 1))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Symbols:
     """Consecutive symbols: arrays of equal length."""
 

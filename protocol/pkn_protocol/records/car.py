@@ -6,12 +6,12 @@ Bytes come from a function that is passed in, so that an archive of any size tak
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.cbor import BadEncoding, CidLink, decode, encode
 from pkn_protocol.records.fields import BadField, Fields, checked_link, checked_list
 from pkn_protocol.records.ids import CID_BYTES, Cid, is_raw_cid, is_record_cid, matches
 from pkn_protocol.records.payload import BLOCK_BYTES
+from pkn_protocol.values import value_class
 
 HEADER_BYTES = 64 * 1024
 SECTION_BYTES = CID_BYTES + BLOCK_BYTES
@@ -34,7 +34,7 @@ class BadArchive(ValueError):
         self.offset = offset
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Section:
     """A block with its CID, as the archive has it from `offset` on; `is_valid`: the digest is that of the
     block."""

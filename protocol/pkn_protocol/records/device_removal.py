@@ -7,13 +7,13 @@ that do not know what it means, in bundles and in backups.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest, raw_cid, record_cid
 from pkn_protocol.records.model import DeviceRetraction, Payload, Record
 from pkn_protocol.records.signing import SigningKey
+from pkn_protocol.values import value_class
 
 LIST_TYPE = "application/vnd.pkn.ids"
 IDS_PER_PART = 480
@@ -21,7 +21,7 @@ IDS_PER_PART = 480
 _DIGEST_BYTES = 32
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RemovalPart:
     """One of the `parts` retractions of a removal, with the ids that it keeps valid."""
 

@@ -6,19 +6,20 @@ Each roster says when its members joined and when others left. Of each person th
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from hashlib import blake2b
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
 
 MOST_MEMBERS = 50
 """People beside the owner: their keys fit into each grant, and the marks of as many who left."""
 _TIME_BYTES, _MARK_BYTES = 6, 8
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Membership:
     """Times in ms since 1970: `joined` by member, `left` by the mark of a former one."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TypeAlias
 
 from pkn_protocol.records.cbor import Value
@@ -33,7 +33,7 @@ class Payload:
     key: bytes | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Vector:
     """An optional vector of a named model, for search by meaning; opaque to those who lack the model."""
 
@@ -60,25 +60,25 @@ class Item:
     """The words of the web page at `url`."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Comment:
     about: Cid
     text: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Rating:
     about: Cid
     value: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Tagging:
     about: Cid
     tags: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Share:
     """Passes another's item on to the sharer's readers."""
 
@@ -86,12 +86,12 @@ class Share:
     note: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Retraction:
     """Of the item that the record's `item` names: all its versions, also those that arrive later."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class DeviceRetraction:
     """Of a device key, by the author key; `remaining` lists the ids of its records that stay valid."""
 
@@ -99,13 +99,13 @@ class DeviceRetraction:
     remaining: Payload | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Profile:
     name: str
     description: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Vouch:
     """`vouched` False takes an earlier vouch back."""
 
@@ -113,7 +113,7 @@ class Vouch:
     vouched: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Device:
     """Joins an author key and a device key: signed by the first, countersigned by the second."""
 
@@ -122,7 +122,7 @@ class Device:
     countersignature: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Setting:
     """Private to one's own devices: a petname, a trust."""
 
@@ -130,7 +130,7 @@ class Setting:
     value: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Grant:
     """One epoch of a circle: its key in a sealed box for each member's device (SPEC, Circles).
 
@@ -155,7 +155,7 @@ class Sealed:
     box: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Unknown:
     """A kind of a later program: kept and passed on, not shown."""
 

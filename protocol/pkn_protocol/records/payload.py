@@ -7,12 +7,12 @@ the lowest tree of manifests with a fan-out of 1,024 that holds it. A size has o
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records import xchacha
 from pkn_protocol.records.cbor import BadEncoding, CidLink, decode, encode
 from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_link, checked_list
 from pkn_protocol.records.ids import Cid, dag_cbor_cid, is_raw_cid, is_record_cid
+from pkn_protocol.values import value_class
 
 BLOCK_BYTES = 1024 * 1024
 """A chunk: large enough that headers do not matter, small enough to verify before it is kept."""
@@ -40,7 +40,7 @@ class BadChunk(ValueError):
     code = "bad-chunk"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ManifestEntry:
     """A block below a manifest: `length` counts the payload's (ciphertext) bytes under it."""
 

@@ -7,7 +7,6 @@ cannot be opened is kept and passed on like any other.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
 import nacl.bindings
 import nacl.exceptions
@@ -21,6 +20,7 @@ from pkn_protocol.records.fields import BadField, Fields, checked_list
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.signing import Ed25519Key, SigningKey
+from pkn_protocol.values import value_class
 
 KIND = "recovery"
 LEAST_BYTES = 1024
@@ -38,7 +38,7 @@ _ROOM = MOST_BYTES - _LENGTH_BYTES - 64
 _NONCE = bytes(NONCE_BYTES)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class KnownPerson:
     """The author's opinion of one person; `since` in ms since 1970."""
 
@@ -48,7 +48,7 @@ class KnownPerson:
     since: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class KnownEpoch:
     """The key of one epoch of the author's own circle; `made` in ms since 1970."""
 
@@ -57,7 +57,7 @@ class KnownEpoch:
     made: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SelfState:
     """A person's own state, or one part of it."""
 
@@ -67,7 +67,7 @@ class SelfState:
     parts: int = 1
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class DatedState:
     """A state as far as its parts are held; `time` of its records, `whole` if no part is missing."""
 

@@ -7,7 +7,6 @@ too. A block that is not as it must be is kept like any other, and has no effect
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import BadEncoding, Value
@@ -15,6 +14,7 @@ from pkn_protocol.records.codec import decode_record, verify_record
 from pkn_protocol.records.fields import BadField, RecordError, checked_bytes, checked_list
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Device, Profile, Record, Retraction
+from pkn_protocol.values import value_class
 
 KIND = "relayed"
 REMARK_KINDS = frozenset({"comment", "rating", "tagging"})
@@ -25,7 +25,7 @@ MOST_CARRIED = 4
 """The remark, the device that signed it, a profile, and the device that signed that."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Relayed:
     """A remark, or a retraction of one, as its author signed it. `name` is what that author claims to be
     called; None: no profile is with it."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from base64 import b32encode
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from hashlib import blake2b
 from unicodedata import normalize
 
@@ -23,6 +23,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import MOST_MEMBERS as MOST_MEMBERS
 from pkn_protocol.records.membership import Membership, merged_members, read_membership
 from pkn_protocol.records.model import Grant, Record
+from pkn_protocol.values import value_class
 
 ROSTER_FIELD = "roster"
 """Of a grant: name and members of the circle, readable with the epoch's key."""
@@ -37,7 +38,7 @@ _OWNER_PERSON = b"pkn circle owner"
 _ROSTER_PERSON = b"pkn roster     1"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Roster:
     """What a circle's owner said of it in one grant.
 
@@ -66,7 +67,7 @@ class Roster:
         return (self.time, self.id)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NamedCircle:
     """A circle as the known rosters make it. `last` is the one that counts; `epochs` has the number of each
     known epoch by its tag. `is_forked`: `last` was written without knowledge of another device's change, and

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record, Setting
 from pkn_protocol.records.signing import SigningKey
+from pkn_protocol.values import value_class
 
 UNSET = b""
 TRUST, PETNAME, ADDRESS, CONFIG = "trust", "petname", "address", "config"
 _AUDIENCE = "private"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class OwnSetting:
     """A `setting` record. Its key is a topic, a slash and a name."""
 

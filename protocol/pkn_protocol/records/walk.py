@@ -7,8 +7,6 @@ below it, so at most `size` bytes are ever asked for.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.records.ids import Cid, is_raw_cid, is_record_cid, matches
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import (
@@ -18,6 +16,7 @@ from pkn_protocol.records.payload import (
     stored_size,
     tree_levels,
 )
+from pkn_protocol.values import value_class
 
 
 class BadBlock(ValueError):
@@ -26,7 +25,7 @@ class BadBlock(ValueError):
     code = "bad-block"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class WantedBlock:
     """`level` 0 is a chunk, above are manifests; `stored` bytes of the payload lie at or below it from
     `offset` on; the block itself has at most `most_bytes`."""

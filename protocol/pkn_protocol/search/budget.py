@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pkn_protocol.values import value_class
 
 MOST_NODES = 32
 MOST_BYTES = 64 * 1024
@@ -11,7 +11,7 @@ MOST_HOPS = 2
 _MOST_SEEN = 4096
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Budget:
     """What a query may still cost: nodes that answer, bytes of answers, hops to go."""
 

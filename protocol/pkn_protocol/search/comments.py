@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.text.sketch import length_code, length_of_code
 from pkn_protocol.text.whole import both_stems
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class CommentTerms:
     """The stems of a comment, and its length in stems."""
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
 
 FADING = 0.7
 """What each further item of a person counts of the one before: knowledge shows in several, and many weak
@@ -19,7 +19,7 @@ LEAST_SHARE = 0.25
 """Of what the best of them knows: one word in passing is not knowledge beside a book."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RankedExpert:
     """A person, how much they seem to know, and the items that say so, best first."""
 

@@ -13,6 +13,7 @@ from typing import TypeAlias
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.patience import AskedPeer, Patience, PeerCandidate, State
+from pkn_protocol.values import value_class
 
 AT_ONCE = 8
 """Peers that are asked in parallel; one that is overdue makes room for another."""
@@ -28,18 +29,18 @@ _LEFT_OVER = 1
 """Nodes beyond itself for each peer, of what others have left over; more would bring little more."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class AskPeer:
     device: DeviceId
     budget: Budget
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class TopChanged:
     """Something new stands among the first; worth showing."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Finished:
     """`complete`: everybody who was asked and might have known something new has answered."""
 

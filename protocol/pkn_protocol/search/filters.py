@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 
 from pkn_protocol.search.query import BadQuery
+from pkn_protocol.values import value_class
 
 _FILTER = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')
 _QUOTED = re.compile(r'"[^"]*"')
@@ -15,7 +15,7 @@ class BadFilter(BadQuery):
     """A filter that says two things at once."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class TypedFilters:
     """What was typed, not yet looked up: a person's reference, a kind's name, a date or a time back."""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -77,7 +76,7 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     return Reason.PUBLISHED
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NewsPiece:
     """An item or a remark that is news. `seq` numbers news in the order of arrival, `time` is its own (ms);
     `watches` are the saved questions that it matches. `remark` is the kind of a remark on `item`, `feed` the
@@ -93,7 +92,7 @@ class NewsPiece:
     feed: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Line:
     """One line of news: a piece, or several of one kind, of which `newest` is shown."""
 
@@ -103,7 +102,7 @@ class Line:
     """The least `seq` of them."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Told:
     """`lines` in the order to be shown; `left` lines found no room. `upto`: whoever has seen these lines has
     seen all news up to that `seq`."""

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import value_class
 
 LEAST_PATIENCE_MS = 25.0
 """How long an answer is waited for at least: a busy machine's answer takes that long."""
@@ -28,7 +29,7 @@ _LAST_FACTOR = 2.0
 """While answers still change the top, an overdue peer is waited for so many times its patience."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerCandidate:
     """A peer that may be asked.
 

@@ -10,6 +10,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
+from pkn_protocol.values import value_class
 
 MOST_CHARS = 8192
 """A few pasted paragraphs."""
@@ -44,7 +45,7 @@ class TooManyTerms(BadQuery):
     """More than MOST_TERMS words to leave out."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Term:
     """One word, as the set of stems that it has in the languages at hand; any of them matches.
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.sync.facts import RecordFacts
 from pkn_protocol.sync.spreading import How
+from pkn_protocol.values import value_class
 
 STORED_AT_ONCE = 1024
 """Records in a batch: its transaction's fsync is then a small part of the work."""
@@ -21,7 +21,7 @@ MOST_STRAYS = 4096
 """Ids of further such records, which are fetched again when there is room."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Part:
     """Blocks in the order in which they came. `ordered`: what comes after may need them."""
 

@@ -26,6 +26,7 @@ from pkn_protocol.sync.effects import Compute, Computed, IdsRead, ReadIds, ReadR
 from pkn_protocol.sync.facts import Meeting, RowChange, RowsQuery, RowsRead
 from pkn_protocol.sync.kept_root import KeptRoot, RootsRead, roots_read
 from pkn_protocol.sync.outbox import Outbox
+from pkn_protocol.values import value_class
 
 COMPARE_EVERY_MS = 60_000
 """In step or not, the side that dialled looks this often: a push may have been left out."""
@@ -63,7 +64,7 @@ class _Run:
     held: list[m.Message] = field(default_factory=list)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Root:
     """Rows are read for the root that is kept (`compare` None), or for one comparison of the other side."""
 
@@ -72,7 +73,7 @@ class _Root:
     whole: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _ForRun:
     run: _Run
 

@@ -6,7 +6,6 @@ The answer to an effect with a `number` goes to `SyncNode.answered`, at once or 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
 from pkn_protocol.channel import messages as m
@@ -16,9 +15,10 @@ from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
 from pkn_protocol.sync.facts import ConnectionId, RowName, RowsQuery, RowsRead, Stored
 from pkn_protocol.sync.kept_root import RootsRead
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Send:
     """A message to the peer. If the peer reads slowly, the owner may leave a `droppable` one out, and then
     calls `SyncNode.dropped`."""
@@ -28,7 +28,7 @@ class Send:
     droppable: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Request:
     """A request to the peer. Each reply is an answer, or `RequestFailed` if the last one does not come."""
 
@@ -37,7 +37,7 @@ class Request:
     fetch: m.Fetch
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Reply:
     """A reply to the peer's request of that number; the last one says that there are no more."""
 
@@ -46,14 +46,14 @@ class Reply:
     records: m.Records
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Close:
     conn: ConnectionId
     code: CloseCode
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoreBatch:
     """Records to verify and store; answered with `Stored` or `NotStored`. Batches of a connection that are in
     progress at the same time do not depend on each other. `wanted` does not change while it is read."""
@@ -64,7 +64,7 @@ class StoreBatch:
     wanted: Collection[AuthorId]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReadRows:
     """Rows to read from the store; answered with `RowsRead`."""
 
@@ -73,7 +73,7 @@ class ReadRows:
     query: RowsQuery
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReadIds:
     """Rows whose ids are to be read, newest first; answered with `IdsRead`. Rows outside the query have
     none."""
@@ -84,7 +84,7 @@ class ReadIds:
     query: RowsQuery
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Compute:
     """Up to 0.1 s of pure computing, in a thread or at once; answered with what `run` returns."""
 
@@ -101,7 +101,7 @@ class Compute:
             return Computed(fault)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReadRecords:
     """Records for the peer, in the scopes that it may see; answered with `RecordsRead`. `devices`: with the
     `device` records of the authors."""
@@ -114,7 +114,7 @@ class ReadRecords:
     scopes: frozenset[bytes]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Place:
     """Records whose rows are to be looked up; answered with `Placed`."""
 
@@ -123,7 +123,7 @@ class Place:
     ids: tuple[Cid, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LookUpShorts:
     """Short ids of an author's records to look up in the store; answered with `LookedUp`."""
 
@@ -133,7 +133,7 @@ class LookUpShorts:
     shorts: tuple[ShortId, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ReadGrants:
     """Own grants that are meant for this peer; answered with `GrantsRead`."""
 
@@ -141,7 +141,7 @@ class ReadGrants:
     number: int
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class OpenGrants:
     """Grants that the peer gave; answered with `GrantsOpened`, after `SyncNode.circles_changed` if a key was
     new."""
@@ -151,14 +151,14 @@ class OpenGrants:
     blocks: tuple[bytes, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class InStep:
     """Both sides hold the same, or all that was missing here has been stored."""
 
     conn: ConnectionId
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class WakeAt:
     """Time (ms) at which to call `SyncNode.timer`; replaces the one before."""
 
@@ -174,29 +174,29 @@ ConnectionEffect: TypeAlias = Send | Reply | Close | InStep | WorkEffect
 Effect: TypeAlias = ConnectionEffect | WakeAt
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RequestFailed:
     """No more replies to a `Request` will come."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NotStored:
     """A batch could not be written, as when the disk is full."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class IdsRead:
     ids: Mapping[Key, Sequence[Cid]]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Computed:
     """Result of the work of `Compute`, or the peer's fault."""
 
     result: Effects | RootsRead | ChannelError
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RecordsRead:
     """Blocks that the peer may have. `missing`: whole ids that are not held, or not for this peer."""
 
@@ -204,14 +204,14 @@ class RecordsRead:
     missing: Sequence[Cid] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Placed:
     """Rows of the records that are held and travel."""
 
     rows: Mapping[Cid, RowName]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LookedUp:
     """Short ids of an author that were `asked` for, and those of them that are held."""
 
@@ -220,14 +220,14 @@ class LookedUp:
     held: Collection[ShortId]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class GrantsRead:
     """Blocks of grants; none if the peer is no member."""
 
     blocks: Sequence[bytes]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class GrantsOpened:
     """Keys that were in the grants are known now."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.channel.errors import ChannelError
@@ -38,7 +38,7 @@ class RecordFacts:
     block: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Horizon:
     """The people around: `distances` of those within the horizon, oneself (0) included; `floors` of authors
     of whom only the newest is kept."""
@@ -57,7 +57,7 @@ class Horizon:
         }
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Circle:
     """An epoch of a circle whose key is known here, and the circle's owner.
 
@@ -79,7 +79,7 @@ Circles: TypeAlias = Mapping[bytes, Circle]
 """Those that are shared with members, by tag."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Meeting:
     """An authenticated connection. `outbound`: this side dialled; `transcript` holds the nonces of both."""
 
@@ -91,7 +91,7 @@ class Meeting:
     device_block: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowChange:
     """How one row changed in the store: all its records that travel, whatever floors and instants say.
 
@@ -105,7 +105,7 @@ class RowChange:
     even: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowsQuery:
     """The rows that a connection compares at an instant: of each author from a floor on, public and in scopes
     of its own, without the records that one side has refused. In `open_scopes` any author may have rows."""
@@ -121,7 +121,7 @@ class RowsQuery:
         return (PUBLIC_SCOPE, *self.scopes.get(author, ()), *self.open_scopes)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RowsRead:
     """The answer to a query. `version`: how many commits that changed rows the snapshot contains, None where
     that could not be told; `uneven`: authors with a row that is not compared as it stands in the store."""
@@ -131,7 +131,7 @@ class RowsRead:
     uneven: frozenset[AuthorId] = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Stored:
     """What became of a batch. `added` travel, standing ones first; `known` were held already; `retractions`
     are blocks of those that forbid something in it; `unknown` are valid blocks by devices that are not known
@@ -145,7 +145,7 @@ class Stored:
     fault: ChannelError | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Progress:
     """Of the records that were found to be lacking since all was last in step: `known`, and `come` so far."""
 

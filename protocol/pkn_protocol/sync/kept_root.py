@@ -8,11 +8,12 @@ one side) have a root of their own each; when one of their rows changes it is re
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pkn_protocol.reconciliation.rows import ConnectionRoot, Key, RowSum, root_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RowChange, RowsQuery, RowsRead
+from pkn_protocol.values import value_class
 
 MOST_LATE_CHANGES = 10_000
 """Changes of rows that come while they are read, and are kept; after more of them all is read again."""
@@ -121,7 +122,7 @@ class KeptRoot:
                 self._spoilt.add(author)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class RootsRead:
     """What an answer of the store comes to: the common root, and those of the odd authors."""
 

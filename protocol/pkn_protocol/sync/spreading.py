@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Protocol, TypeAlias
 
 from pkn_protocol.channel.messages import Message
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
 from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
+from pkn_protocol.values import value_class
 
 
 class How(Enum):
@@ -20,7 +20,7 @@ class How(Enum):
     FETCHED = auto()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Eager:
     """Push these where they are wanted and may be seen."""
 
@@ -29,7 +29,7 @@ class Eager:
     hops: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Give:
     """The neighbour asked for these: read them, and push what it may see."""
 
@@ -39,7 +39,7 @@ class Give:
     hops: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LookUp:
     """Which of these are held? Answered with `looked_up`."""
 
@@ -48,7 +48,7 @@ class LookUp:
     shorts: tuple[ShortId, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Say:
     """A message of the broadcast's own."""
 
@@ -56,7 +56,7 @@ class Say:
     message: Message
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class CompareDue:
     """More happened than can be told one by one."""
 

@@ -7,7 +7,7 @@ their device keys. It is the same at every meeting and neither side has to remem
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from hashlib import blake2b
 from typing import TypeAlias
 
@@ -15,6 +15,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.messages import Want, WantEntry
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
 
 BELOW_FLOOR = "older than what is kept of its author"
 """Reason for not storing a record."""
@@ -29,7 +30,7 @@ _HASH_PERSON = b"pkn want author1"
 _KEY_PERSON = b"pkn want key   1"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PairKey:
     """The secret of two devices under which authors are hashed."""
 
@@ -44,7 +45,7 @@ class PairKey:
         return blake2b(author, digest_size=8, key=self.secret, person=_HASH_PERSON).digest()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PeerWant:
     """What the other side wants: version `number`, floors by author's hash. Number 0: not told yet."""
 

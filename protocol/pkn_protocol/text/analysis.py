@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 from hashlib import sha256
 from unicodedata import category
@@ -17,6 +16,7 @@ import Stemmer
 
 from pkn_protocol.text.languages import LANGUAGES, STEMMERS, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places, without_accents
+from pkn_protocol.values import value_class
 
 ANALYSER = 1
 WORD_CHARS = 64
@@ -41,7 +41,7 @@ UNSPACED = re.compile(
 _ALWAYS_PARTED = " "
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Word:
     """A word in a text: code points `start` (inclusive) to `end` (exclusive) of the text as given.
 

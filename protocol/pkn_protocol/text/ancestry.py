@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from heapq import heapify, heappop, heappush
 from typing import Generic, TypeVar
 
 from pkn_protocol.text.merge import MergedText, merge_bases, merge_texts
+from pkn_protocol.values import value_class
 
 MOST_BASES = 16
 """Earlier versions that one merge reads. A page that needs more was written by a program to need them."""
@@ -63,7 +63,7 @@ class Ancestry(Generic[V]):
         return self.newest(self.upto(one) & self.upto(other))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class MergedVersions:
     """`is_based`: the text of each common ancestor was there. Else whatever differs has marks."""
 

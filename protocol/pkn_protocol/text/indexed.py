@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection
-from dataclasses import dataclass
 
 from pkn_protocol.text.analysis import ANALYSER
 from pkn_protocol.text.sketch import CLASS_OF_COUNT, Sketch, length_code, length_of_code
 from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.whole import TextStems
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class IndexedText(Sketch):
     """All stems of a text for the local index: a sketch of any size. `words` has its `listed_words`, one a
     line."""

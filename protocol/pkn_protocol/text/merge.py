@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import TypeVar, cast
 
 from merge3 import Merge3, SequenceMatcherProtocol
 
 from pkn_protocol.text.matching import LineMatcher, lines_of
+from pkn_protocol.values import value_class
 
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 _MARK = re.compile(rf"^(?:{_BEGIN}|{_END})(?: .*)?$", re.MULTILINE)
@@ -22,7 +22,7 @@ _DISPUTED = "\0 no version has this line"
 _Value = TypeVar("_Value")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class MergedText:
     """`conflicts`: how many places have marks."""
 
@@ -30,7 +30,7 @@ class MergedText:
     conflicts: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Conflict:
     one: Sequence[str]
     other: Sequence[str]

@@ -10,9 +10,9 @@ import sys
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 from pkn_protocol.text.analysis import ANALYSER, STEM_BITS, analyse
+from pkn_protocol.values import value_class
 
 MOST_STEMS = 1024
 """Distinct stems in a sketch: what the summaries of a shelf of books can afford (some 2 KiB each)."""
@@ -38,7 +38,7 @@ class BadSketch(ValueError):
     code = "bad-sketch"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Sketch:
     """A decoded sketch.
 

@@ -7,7 +7,6 @@ at once. They stay arrays, as an index wants them.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
 import numpy as np
@@ -27,6 +26,7 @@ from pkn_protocol.text.sketch import (
     rice_bits,
     stem_count,
 )
+from pkn_protocol.values import value_class
 
 MOST_TOGETHER = 128
 """Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
@@ -39,7 +39,7 @@ _LEAST_COUNT = np.array(LEAST_COUNT, np.int64)
 _Numbers: TypeAlias = NDArray[np.int64]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Entries:
     """Entries of several sketches as parallel arrays; those of one sketch are together, their stems ascend.
 
@@ -51,7 +51,7 @@ class Entries:
     classes: NDArray[np.uint8]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Sketches:
     """Decoded sketches. `lengths`: of each its length in stems, or why it is none (and has no entries)."""
 

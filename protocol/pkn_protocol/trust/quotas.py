@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.graph import Vouches, shares
+from pkn_protocol.values import value_class
 
 STRANGER_RECORDS = 2000
 STRANGER_BYTES = 8 * 1024 * 1024
@@ -20,7 +20,7 @@ RECORDS_SHARE = 2
 rest is for payloads and indexes."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Quota:
     """How many bytes of records of one author are held; `records` None is without a limit."""
 
@@ -28,7 +28,7 @@ class Quota:
     records: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class QuotaEntry:
     """One record as quotas see it: when it was written (ms), its id, its bytes."""
 

@@ -128,5 +128,5 @@ async def reader(tmp_path: Path) -> AsyncIterator[Reader]:
 
 
 def _at(env: Environment) -> dict[str, Any]:
-    fields = {name: getattr(env, name) for name in env.__slots__}
+    fields = {name: getattr(env, name) for name in env.__dataclass_fields__}
     return {**fields, "now": lambda: NOW}

@@ -9,9 +9,9 @@ import re
 import tarfile
 import zipfile
 from collections.abc import Callable, Generator
-from dataclasses import dataclass
 from pathlib import Path
 
+from pkn_protocol.values import value_class
 from pknd.capture.captured import CaptureError
 from pknd.capture.exports.evernote import unfold_evernote
 from pknd.capture.exports.joplin import unfold_joplin
@@ -31,7 +31,7 @@ _XML = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Format:
     """Kind of export. `place` names its program in the keys of entries, and `entry` is an entry in words."""
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
+from pkn_protocol.values import value_class
 from pknd.capture.html import visible_text
 
 _MOST_LEVELS = 60
@@ -49,7 +49,7 @@ class _Sort(Enum):
     ITEM = 3
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Block:
     text: str
     sort: _Sort = _Sort.PARAGRAPH

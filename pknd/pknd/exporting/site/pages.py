@@ -9,6 +9,7 @@ from importlib.resources import files
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from pkn_protocol.values import value_class
 from pknd.exporting.atom import timestamp
 from pknd.exporting.site.addresses import SEARCH_INDEX, Slugs
 from pknd.sizes import format_size
@@ -16,7 +17,7 @@ from pknd.sizes import format_size
 PER_PAGE = 100
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Attachment:
     """Content that is a file of its own; a browser saves it under `name`."""
 

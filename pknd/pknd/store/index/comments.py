@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,6 +16,7 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
 from pkn_protocol.text.sketch import LENGTH_CODES, length_of_code
+from pkn_protocol.values import value_class
 from pknd.store.index import recent
 from pknd.store.index.index import IndexReader, drop_stale
 from pknd.store.index.postings import Codes, IndexedTerms, Words, documents_of, postings_of_comments, said_of
@@ -29,7 +29,7 @@ def add_comments(db: sqlite3.Connection, comments: Sequence[IndexedTerms]) -> No
         recent.put(db, postings_of_comments(comments))
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class CommentScore:
     """What a comment's words say about a query. `whole`: it has all of them but stop words."""
 

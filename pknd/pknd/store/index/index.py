@@ -10,7 +10,6 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
 import numpy as np
@@ -212,7 +211,7 @@ def forgotten(db: sqlite3.Connection) -> set[int]:
     return {doc for (doc,) in db.execute("SELECT doc FROM forgotten_document")}
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Totals:
     """What scores are computed against: how many documents, and their mean length in stems."""
 

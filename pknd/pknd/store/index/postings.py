@@ -14,7 +14,7 @@ too (`said_of`), and the second highest bit set.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from itertools import chain
 from typing import TypeAlias
 
@@ -54,7 +54,7 @@ class IndexedTerms:
     names: Mapping[int, int] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Postings:
     """Parallel arrays, in ascending order of (stem, document)."""
 

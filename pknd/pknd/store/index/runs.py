@@ -12,7 +12,6 @@ import json
 import sqlite3
 import struct
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -20,6 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among, distinct
+from pkn_protocol.values import value_class
 from pknd.store.index.postings import (
     Codes,
     Postings,
@@ -42,7 +42,7 @@ _MOST_STEM = 1 << 24
 _WORD = struct.Struct("<I")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Chunk:
     rowid: int
     run: int

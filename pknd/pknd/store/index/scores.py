@@ -24,6 +24,7 @@ from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
+from pkn_protocol.values import value_class
 from pknd.store.index.index import IndexReader, languages_of
 from pknd.store.index.postings import Codes, Words, classes_of, documents_of, name_of
 
@@ -42,7 +43,7 @@ _ROUNDING = 1e-9
 """Sums of bounds may be less exact than scores by so much, relatively."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Found:
     """Of a term: documents, each once, and for each its class and length code in one number."""
 
@@ -50,7 +51,7 @@ class _Found:
     kinds: NDArray[np.intp]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Planned:
     """A term's stems, its weight, what that makes of a posting by class and length code, and how many
     postings it has."""

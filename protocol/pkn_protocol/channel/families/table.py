@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from enum import Flag, auto
 from typing import Any, TypeAlias
 
@@ -20,6 +19,7 @@ from pkn_protocol.records.fields import (
 )
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import RECORD_BYTES
+from pkn_protocol.values import value_class
 
 KIB = 1024
 LARGEST_MESSAGE = 512 * KIB
@@ -38,7 +38,7 @@ class Stage(Flag):
     OPEN = auto()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Row:
     """A type of message: its limit, when it may come, from fields and to fields."""
 
