@@ -417,7 +417,7 @@ class Daemon:
 
     async def _arrived(self, taken: Taken, link: PeerLink) -> None:
         """Pass on that a peer brought records."""
-        self.late_writes.begin(self.shared.arrived(taken.added, link))
+        self.late_writes.begin(self.shared.arrived(taken.cited, link))
         await self._records_came(taken)
 
     async def _records_came(self, taken: Taken) -> None:
@@ -426,7 +426,7 @@ class Daemon:
             await self._people_changed()
         self.fetcher.look_for_work()
         self.holding.look_for_work()
-        self.remark_relay.look_for_work()
+        self.remark_relay.arrived(taken.cited)
 
     async def _people_changed(self) -> None:
         """Pass on that trust has changed."""

@@ -56,6 +56,11 @@ class RemarkRelay:
         """Remarks may have come, or trust may have changed."""
         self._woken.set()
 
+    def arrived(self, records: Sequence[Record]) -> None:
+        """Look for work, unless only items of others have come."""
+        if any(not one.is_item or one.author == self._env.keys.author for one in records):
+            self.look_for_work()
+
     async def run(self) -> None:
         """Pass on what is due, as long as the daemon runs."""
         while True:

@@ -38,6 +38,8 @@ BACKGROUND_BYTES = 64 * 1024
 are: they are missing only after a loss, and a friend may hold the last copy."""
 BACKGROUND_DISTANCE = 2
 BACKGROUND_EVERY_S = 60.0
+_GATHER_S = 0.1
+"""Records often come in a row. Their texts then share a request and a transaction."""
 LOOK_AGAIN_S = 0.5
 MOST_PUT_OFF_S = 30.0
 """Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
@@ -142,6 +144,7 @@ class Fetcher:
                 if self._env.keys.author in self._network.authors():
                     # Another device of the user may have fetched them meanwhile.
                     self._not_had[1].clear()
+            await asyncio.sleep(_GATHER_S)
             self._wake.clear()
             await self._records_come_first()
             if self._links():
@@ -275,8 +278,11 @@ class Fetcher:
                 async for done in steps:
                     tried.update(done)
                     await self._records_come_first()
-                    # Newer texts come first.
-                    if self._news != news or (near and not await self._room.has_room()):
+                    if self._news != news:
+                        # Newer texts come first.
+                        await asyncio.sleep(_GATHER_S)
+                        break
+                    if near and not await self._room.has_room():
                         break
 
     async def _fetch_listed(self, listed: Sequence[tuple[int, Cid]]) -> AsyncGenerator[list[Cid], None]:

@@ -21,7 +21,6 @@ from pknd.trust.view import CurrentView
 _TIMEOUT_S = 30.0
 _MOST = 50
 """Items asked for at once, the newest shares first: each answer brings them whole."""
-_KINDS = frozenset({"share", "sealed"})
 _HELD = (
     "SELECT 1 FROM record AS held WHERE held.item = record.item"  # noqa: S608
     f" AND held.kind IN ({ITEM_KIND_LIST})"
@@ -41,7 +40,7 @@ class SharedItems:
 
     async def arrived(self, records: Sequence[Record], link: PeerLink) -> None:
         """Fetch items that were shared just now and are missing."""
-        if any(record.kind in _KINDS for record in records):
+        if any(record.kind == "share" for record in records):
             await self._fetch(link, await self._env.store.read(_missing))
 
     async def met(self, link: PeerLink) -> None:

@@ -47,6 +47,8 @@ class Taken:
     the others were stored. `retracted` counts records that their author took back."""
 
     added: list[Record] = field(default_factory=list)
+    cited: list[Record] = field(default_factory=list)
+    """`added`, with what is inside in place of each sealed record."""
     known: list[Cid] = field(default_factory=list)
     refused: dict[str, list[Cid]] = field(default_factory=dict)
     retractions: list[bytes] = field(default_factory=list)
@@ -166,6 +168,7 @@ class Intake:
             for one, outcome in zip(checked, outcomes, strict=True):
                 if outcome.status is Status.ADDED:
                     taken.added.append(one.record)
+                    taken.cited.append(one.cited)
                     taken.people_changed |= one.record.kind in _PEOPLE_KINDS
                     taken.people_changed |= isinstance(one.record.body, DeviceRetraction)
                 elif outcome.status is Status.REFUSED:

@@ -75,7 +75,7 @@ class Claims:
 
     def is_asked(self, name: Name, now: int) -> bool:
         """Whether it is about to come, though nobody fetches it."""
-        return self._asked.get(_by_short(name), now - ASKED_MS) + ASKED_MS > now
+        return bool(self._asked) and self._asked.get(_by_short(name), now - ASKED_MS) + ASKED_MS > now
 
     def claim(self, name: Name, now: int) -> bool:
         """False: it is on its way already."""

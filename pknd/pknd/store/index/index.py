@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import TypeAlias
 
 import numpy as np
@@ -22,7 +22,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import length_of, plain_terms, tag_stems, terms_of, without_sketch
 from pkn_protocol.search.names import names_of
 from pkn_protocol.text.sketch import BadSketch, Sketch
-from pkn_protocol.text.sketches import Entries, decode_sketches
+from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import value_class
 from pknd.store.doubted_authors import doubted_among
 from pknd.store.index import recent, runs, term_vectors, vocabulary
@@ -71,37 +71,28 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     """Make many records findable, in the caller's transaction: by their texts, or else by their sketches
     where they are believed."""
     doubted = doubted_among(db, {one.record.author for one in documents})
-    # Sketches are decoded together, which is quicker than one by one.
-    undecoded = [
-        one
-        for one in documents
-        if one.text is None and one.record.author not in doubted and not has_page(one.record)
-    ]
-    names = {
-        one.rowid: names_of(one.record.body)
-        for one in undecoded
-        if isinstance(one.record.body, Item) and not one.plain
-    }
-    sketched, decoded = _sketched(undecoded, names)
-    by_sketch = {one.doc: one for one in sketched if one is not None}
-    heads: list[_Head] = []
+    lengths, by_sketches = _by_sketches(
+        [
+            one
+            for one in documents
+            if one.text is None and one.record.author not in doubted and not has_page(one.record)
+        ]
+    )
     others: list[IndexedTerms] = []
     for one in documents:
-        item = one.record.body
-        lang = getattr(item, "lang", None) or ""
-        found = by_sketch.get(one.rowid)
-        if found is not None:
-            heads.append((one.rowid, found.length, one.public, lang))
-            if not one.plain:
-                others.append(IndexedTerms(one.rowid, {}, found.length, one.public, names[one.rowid]))
+        if one.rowid in lengths:
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
         terms = (
             plain_terms(believed) if one.plain else terms_of(believed, one.text, counted_page(db, one.record))
         )
         others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
-        heads.append((one.rowid, terms.length, one.public, lang))
-    postings = joined([postings_of_sketches(sketched, decoded), postings_of(others)])
+        lengths[one.rowid] = terms.length
+    heads = [
+        (one.rowid, lengths[one.rowid], one.public, getattr(one.record.body, "lang", None) or "")
+        for one in documents
+    ]
+    postings = joined([*by_sketches, postings_of(others)])
     _add(db, heads, postings, whole=[one.rowid for one in documents if one.text is not None])
     term_vectors.put(db, ((one.rowid, one.text) for one in documents))
     vocabulary.put(
@@ -109,25 +100,32 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     )
 
 
-def _sketched(
-    documents: Sequence[NewDocument], names: Mapping[int, Collection[int]]
-) -> tuple[list[Sketched | None], Entries]:
-    """Those documents that are found by their sketch; None: its bytes are none, or hold no stem."""
+def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list[Postings]]:
+    """Work out lengths by number, and postings, as `terms_of` does, with all sketches decoded together.
+
+    Documents without a valid sketch that has stems are left out.
+    """
     held = [
         (one, one.record.body, sketch)
         for one in documents
         if isinstance(one.record.body, Item) and (sketch := counted_sketch(one.record.body)) is not None
     ]
+    if len(held) < 2:
+        # One is decoded sooner than the arrays are set up.
+        return {}, []
     decoded = decode_sketches([sketch for _, _, sketch in held])
     found: list[Sketched | None] = []
-    for (one, item, _), length in zip(held, decoded.lengths, strict=True):
-        if isinstance(length, BadSketch) or length == 0:
+    named: list[IndexedTerms] = []
+    for (one, item, _), stems in zip(held, decoded.lengths, strict=True):
+        if isinstance(stems, BadSketch) or stems == 0:
             found.append(None)
-        else:
-            tags = tag_stems(item)
-            extra = tags if one.plain else list(names[one.rowid])
-            found.append(Sketched(one.rowid, length_of(length, tags), one.public, extra))
-    return found, decoded.entries
+            continue
+        tags, names = tag_stems(item), {} if one.plain else names_of(item)
+        length = length_of(stems, tags)
+        found.append(Sketched(one.rowid, length, one.public, tags if one.plain else names))
+        named.append(IndexedTerms(one.rowid, {}, length, one.public, names))
+    lengths = {one.doc: one.length for one in named}
+    return lengths, [postings_of_sketches(found, decoded.entries), postings_of(named)]
 
 
 def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: Sequence[str]) -> None:

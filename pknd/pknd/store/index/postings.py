@@ -13,7 +13,7 @@ too (`said_of`), and the second highest bit set.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field
 from itertools import chain
 from typing import TypeAlias
@@ -80,7 +80,7 @@ class Sketched:
     doc: int
     length: int
     public: bool
-    extra: Sequence[int] = ()
+    extra: Collection[int] = ()
 
 
 def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries) -> Postings:
@@ -137,14 +137,16 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
         low = _low(one.doc, public=one.public)
         stems += one.classes
         kinds += one.classes.values()
-        stems += map(name_of, one.names)
+        stems += one.names
         kinds += one.names.values()
         lows += low, _NAMED | low
         sizes += len(one.classes), len(one.names)
     counts = np.array(sizes, np.intp)
     entries = np.array(lows, np.uint32).repeat(counts) | np.frombuffer(bytes(kinds), np.uint8)
     codes = np.array([length_code(one.length) for one in documents], np.uint8).repeat(2).repeat(counts)
-    return ordered(Postings(np.array(stems, np.uint32), entries, codes))
+    numbers = np.array(stems, np.uint32)
+    numbers[entries >= _NAMED] ^= np.uint32(_NAME_BITS)
+    return ordered(Postings(numbers, entries, codes))
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:

@@ -44,7 +44,9 @@ def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collecti
 
 
 def _listed(record: Record, words: str) -> str:
-    lines = f"\n{words}\n" if words else "\n"
+    if not words:
+        return "\n".join(("", *_named(record)))
+    lines = f"\n{words}\n"
     return lines[:-1] + "".join([f"\n{word}" for word in _named(record) if f"\n{word}\n" not in lines])
 
 
