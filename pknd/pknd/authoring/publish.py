@@ -31,6 +31,7 @@ from pknd.capture.language import LANGUAGE_HINT, language_tag
 from pknd.capture.markdown import capture_markdown
 from pknd.capture.tags import clean_tags
 from pknd.errors import DomainError
+from pknd.importing.file_selection import check_secret
 from pknd.store.files import BlockFiles
 from pknd.store.records import Held, get
 from pknd.store.sources import Source, SourceFile
@@ -116,7 +117,7 @@ def _copied(captured: Captured) -> Captured:
 def prepare(
     store: Store, publisher: Publisher, request: PublishRequest, page: WebPage, *, me: AuthorId, default: str
 ) -> Unchanged | tuple[ToWrite, Made | None]:
-    """Capture, plan, and sign public items; sealed ones may need a key first. Blocking. One thread does all
+    """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
     given = replace(_with_circles(capture_given(request), publisher.people, request.audience), page=page)
     lang = publisher.default_lang
@@ -125,9 +126,15 @@ def prepare(
     )
     if isinstance(planned, Unchanged):
         return planned
-    if planned.draft.audience != PUBLIC:
-        return planned, None
-    [made] = publisher.make_all([planned.draft], {})
+    audience, epochs = planned.draft.audience, {}
+    if not request.secret:
+        check_secret(request.path, request.text, audience)
+    if audience != PUBLIC:
+        epoch = store.read_now(lambda db: publisher.known_epoch(db, audience))
+        if epoch is None:
+            return planned, None
+        epochs[audience] = epoch
+    [made] = publisher.make_all([planned.draft], epochs)
     return planned, made
 
 

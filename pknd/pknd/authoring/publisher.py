@@ -290,21 +290,26 @@ class Publisher:
 
         `has_left`: a circle counts also if the user has left it or was removed.
         """
-        view, me = self._people.view, self._env.keys.author
-        if name_in(audience) is not None:
-            # Its epochs begin when its members change.
-            return await self._env.store.read(lambda db: _circle_key(db, view, audience, has_left=has_left))
         # Mostly there is one, and reading need not wait for what is being written.
-        known = await self._env.store.read(lambda db: known_epoch(db, me, audience))
+        known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
         if known is not None:
             return known
-        members = view.readers(audience)
+        members = self._people.view.readers(audience)
         epoch, grants = await self._env.store.write(
             lambda db: current_epoch(db, self._env, audience, members)
         )
         if grants and audience != PRIVATE:
             self._announce(grants)
         return epoch
+
+    def known_epoch(
+        self, db: sqlite3.Connection, audience: str, *, has_left: bool = False
+    ) -> EpochKey | None:
+        """Read the key that `epoch` gives; None where it has to be made."""
+        if name_in(audience) is not None:
+            # Its epochs begin when its members change.
+            return _circle_key(db, self._people.view, audience, has_left=has_left)
+        return known_epoch(db, self._env.keys.author, audience)
 
     def _with_page(self, item: Item, draft: Draft) -> Item:
         if draft.page:

@@ -123,8 +123,6 @@ class Items:
                 await self._env.store.write(lambda db: put_sources(db, returned))
             return await self.told(ready.record, ready.notes, unchanged=True)
         planned, made = ready
-        if not request.secret:
-            await asyncio.to_thread(check_secret, request.path, request.text, planned.draft.audience)
         if made is None:
             [made] = await publisher.publish([planned.draft])
         else:
