@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from heapq import heappush, heapreplace
 from itertools import islice
 from types import MappingProxyType
@@ -19,6 +19,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import item_text
+from pkn_protocol.values import value_class
 from pknd.search.plain_passages import plain_passage
 from pknd.search.ratings import Ratings
 from pknd.search.strangers import LeftOut
@@ -40,7 +41,7 @@ _MOST_TEXTS = 1000
 """Texts that are read to confirm phrases; what comes after them stays unconfirmed."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class LocalHit:
     """`confirmed`: phrases were found in the text, title or excerpt, not only their words in the summary.
 
@@ -258,9 +259,8 @@ def _matches(
     needs_text = bool(query.phrases or query.excluded_phrases)
     texts_read = 0
     while part := list(islice(ordered, _EXAMINED_AT_ONCE)):
+        least = part[-1][1]
         if best is not None:
-            if not best.reaches(part[0][1]):
-                return
             best.ratings.look_at([doc for doc, _ in part])
             part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
         allowed = admitted(db, [doc for doc, _ in part], wanted)
@@ -281,6 +281,8 @@ def _matches(
                     continue
                 confirmed = verdict is True
             yield LocalHit(held, score, None, confirmed, Rank(score, 1.0, 1.0, 1.0))
+        if best is not None and not best.reaches(least):
+            return
 
 
 def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:

@@ -18,31 +18,32 @@ from pkn_protocol.text.whole import tokens_with
 _AFTER_CHARS = 480
 """Characters behind a passage that are read as well: without marks there is room for more words."""
 
-_Rule: TypeAlias = tuple[re.Pattern[str], str]
+_Rule: TypeAlias = tuple[str, re.Pattern[str], str]
+"""A mark without which the pattern need not be tried, the pattern, and what stays of a match."""
 _MARKDOWN: Sequence[_Rule] = (
     # The passage begins inside of a link.
-    (re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
+    ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
     # Lines of marks alone: code fences, rules, underlines of headings, the lines below the heads of tables.
-    (re.compile(r"^[ \t]*(?:```|~~~)[^\n`]*$", re.MULTILINE), ""),
-    (re.compile(r"^[ \t]*[-=*_|:+][-=*_|:+ \t]{2,}$", re.MULTILINE), ""),
+    ("", re.compile(r"^[ \t]*(?:```|~~~)[^\n`]*$", re.MULTILINE), ""),
+    ("", re.compile(r"^[ \t]*[-=*_|:+][-=*_|:+ \t]{2,}$", re.MULTILINE), ""),
     # What begins a line.
-    (re.compile(r"^[ \t]*>[> \t]*", re.MULTILINE), ""),
-    (re.compile(r"^[ \t]*#{1,6}[ \t]+", re.MULTILINE), ""),
-    (re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
+    (">", re.compile(r"^[ \t]*>[> \t]*", re.MULTILINE), ""),
+    ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+", re.MULTILINE), ""),
+    ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
     # Links and pictures: what they are called.
-    (re.compile(r"!?\[([^\[\]\n]*)\]\([^()\s]*(?:[ \t]+[\"'][^\"'\n]*[\"'])?\)"), r"\1"),
-    (re.compile(r"!?\[\[[^\[\]|\n]+\|([^\[\]\n]+)\]\]"), r"\1"),
-    (re.compile(r"!?\[\[([^\[\]|\n]+)\]\]"), r"\1"),
-    (re.compile(r"!?\[([^\[\]\n]+)\]\[[^\[\]\n]*\]"), r"\1"),
-    (re.compile(r"<((?:https?://|mailto:)[^<>\s]+)>"), r"\1"),
+    ("](", re.compile(r"!?\[([^\[\]\n]*)\]\([^()\s]*(?:[ \t]+[\"'][^\"'\n]*[\"'])?\)"), r"\1"),
+    ("[[", re.compile(r"!?\[\[[^\[\]|\n]+\|([^\[\]\n]+)\]\]"), r"\1"),
+    ("[[", re.compile(r"!?\[\[([^\[\]|\n]+)\]\]"), r"\1"),
+    ("][", re.compile(r"!?\[([^\[\]\n]+)\]\[[^\[\]\n]*\]"), r"\1"),
+    ("<", re.compile(r"<((?:https?://|mailto:)[^<>\s]+)>"), r"\1"),
     # Emphasis, code, and what was escaped.
-    (re.compile(r"(`{1,2})([^`\n]+)\1"), r"\2"),
-    (re.compile(r"\*\*(?=\S)([^*\n]+)(?<=\S)\*\*"), r"\1"),
-    (re.compile(r"(?<!\w)__(?=\S)([^_\n]+)(?<=\S)__(?!\w)"), r"\1"),
-    (re.compile(r"(?<![\w*\\])\*(?=[^\s*])([^*\n]+)(?<=[^\s*\\])\*(?![\w*])"), r"\1"),
-    (re.compile(r"(?<![\w\\])_(?=[^\s_])([^_\n]+)(?<=[^\s_\\])_(?!\w)"), r"\1"),
-    (re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
-    (re.compile(r"\\([!-/:-@\[-`{-~])"), r"\1"),
+    ("`", re.compile(r"(`{1,2})([^`\n]+)\1"), r"\2"),
+    ("**", re.compile(r"\*\*(?=\S)([^*\n]+)(?<=\S)\*\*"), r"\1"),
+    ("__", re.compile(r"(?<!\w)__(?=\S)([^_\n]+)(?<=\S)__(?!\w)"), r"\1"),
+    ("*", re.compile(r"(?<![\w*\\])\*(?=[^\s*])([^*\n]+)(?<=[^\s*\\])\*(?![\w*])"), r"\1"),
+    ("_", re.compile(r"(?<![\w\\])_(?=[^\s_])([^_\n]+)(?<=[^\s_\\])_(?!\w)"), r"\1"),
+    ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
+    ("\\", re.compile(r"\\([!-/:-@\[-`{-~])"), r"\1"),
 )
 _ANY_MARK = re.compile(r"[\]`~<*_\\]|^[ \t]*[-=|:+>#]", re.MULTILINE)
 """Each rule above needs one of these. Most passages have none."""
@@ -76,8 +77,9 @@ def plain_passage(
 def _of_markdown(text: str) -> str:
     if _ANY_MARK.search(text) is None:
         return text
-    for pattern, kept in _MARKDOWN:
-        text = pattern.sub(kept, text)
+    for mark, pattern, kept in _MARKDOWN:
+        if mark in text:
+            text = pattern.sub(kept, text)
     return text
 
 

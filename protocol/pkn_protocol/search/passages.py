@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from itertools import accumulate, pairwise
 from math import fsum
@@ -14,6 +13,7 @@ from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.text.analysis import Word
 from pkn_protocol.text.whole import tokens_with, whole_words
+from pkn_protocol.values import value_class
 
 PASSAGE_CHARS = 240
 _READ_CHARS = 200_000
@@ -32,7 +32,7 @@ _OTHER_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Passage:
     """`start`: where it begins in the text (code points); `marks`: (start, end) within the passage."""
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.trust.graph import HANDED_ON
+from pkn_protocol.values import value_class
 
 DAY_MS = 86_400_000
 
@@ -47,7 +48,7 @@ _NEITHER, _BEST = 3, 5
 _AGELESS = frozenset({"page", "file"})
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Rank:
     """Each factor of a hit's score, for `--explain`."""
 

@@ -17,6 +17,7 @@ from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.search.bookmarks import address_of
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, BadSketch, decode_sketch
 from pkn_protocol.text.sketches import decode_sketches
+from pkn_protocol.values import value_class
 
 NEAR = 0.8
 """The least similarity of near-duplicates."""
@@ -37,7 +38,7 @@ class Likeness(StrEnum):
     CUTTING = "cutting"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Ranked:
     """A match; `standing` is what its author counts in the rank, whatever the text."""
 

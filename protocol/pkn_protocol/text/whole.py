@@ -91,6 +91,11 @@ def whole_words(text: str, lang: str) -> Iterator[Word]:
     reader = _Reader(analysed_as(lang))
     for match in _TOKEN.finditer(text):
         token, offset = match.group(), match.start()
+        if (one := _plain_word(token)) is not None:
+            if one[1]:
+                stems = (reader.known.get(token) or reader.stems_of(token))[1]
+                yield Word(offset + one.start(1), offset + one.end(1), stems)
+            continue
         normal, starts, ends = normal_form_with_places(token)
         together = tuple(reader.together(token, normal))
         for piece in _words(normal):
@@ -118,8 +123,7 @@ class _Reader:
         analysed = self._analyser.known.get(token)
         if analysed is None:
             analysed = self._analyser.stems_of(token)
-        one = _ONE_WORD.fullmatch(token)
-        if one is not None and one[1] not in CASED_NAMES and one[1].lower() not in _WITH_FORMS:
+        if _plain_word(token) is not None:
             whole = analysed
         else:
             normal = normal_form(token)
@@ -162,6 +166,12 @@ class _Reader:
 
     def _stems(self, words: Iterator[str]) -> Iterator[int]:
         return (stem for stem in map(self._analyser.stem_of, words) if stem is not None)
+
+
+def _plain_word(token: str) -> re.Match[str] | None:
+    """Match a token that has no further forms; the group is its one word, if any."""
+    one = _ONE_WORD.fullmatch(token)
+    return None if one is None or one[1] in CASED_NAMES or one[1].lower() in _WITH_FORMS else one
 
 
 def _words(normal: str) -> Iterator[Piece]:
