@@ -16,7 +16,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.search.local import LocalHit, local_query, passage_of, statistics_of
+from pknd.search.item_passages import passage_of
+from pknd.search.local import LocalHit, local_query, statistics_of
 from pknd.store.database import open_database
 from pknd.store.index.index import IndexReader, languages
 from pknd.store.ingest import Status, ingest

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -9,32 +10,39 @@ from heapq import heappush, heapreplace
 from itertools import islice
 from types import MappingProxyType
 
+from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.sketch import item_text
 from pkn_protocol.values import value_class
-from pknd.search.plain_passages import plain_passage
+from pknd.search.item_passages import passage_of
 from pknd.search.ratings import Ratings
 from pknd.search.strangers import LeftOut
-from pknd.search.texts import TEXT_BYTES, PartialText, TextOf, without_heading
+from pknd.search.texts import TEXT_BYTES, PartialText, TextOf
 from pknd.store.blocks import is_complete
 from pknd.store.index.index import IndexReader, collection
 from pknd.store.index.scores import Matches
-from pknd.store.index.term_vectors import vector_of
-from pknd.store.records import ITEM_KIND_LIST, Filter, Held, filter_clauses, get_row
+from pknd.store.records import (
+    COLUMNS,
+    ITEM_KIND_LIST,
+    Filter,
+    Held,
+    Row,
+    filter_clauses,
+    held_of_row,
+)
 
 Admit = Callable[[Held], bool]
 """Which items the asker may see, where that is not the user."""
 _EXAMINED_AT_ONCE = 64
 """Scored documents whose rows are looked at together: filters leave some out."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
+_ROUNDING = 1e-9
 _MOST_BEHIND = 1000
 """Matches whose text is withheld, among which better ones are looked for."""
 _MOST_TEXTS = 1000
@@ -160,18 +168,39 @@ def local_query(
         if rank_weights.ratings
         else Ratings(db, {}, {}, wanted.now)
     )
-    best = _Best(limit, ratings, rank_weights)
+
+    def standing(row: Row) -> float:
+        _, block, received, *_ = row
+        author, kind, claimed = glance_at(block)
+        return rank(
+            1.0,
+            distance=distances.get(author),
+            weight=weights.get(author),
+            kind=kind,
+            claimed=claimed,
+            received=received,
+            now=wanted.now,
+            weights=rank_weights,
+        ).score
+
+    best = _Best(limit, ratings, rank_weights, standing)
     for hit in _matches(db, query, Matches(db, query, statistics, index), wanted, text_of, best=best):
         vain = is_withheld(db, hit.held, withheld)
-        rank = rank_of(db, hit, wanted.now, distances, weights, ratings, rank_weights, asked_in_vain=vain)
-        best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, rank))
+        ranked = rank_of(db, hit, wanted.now, distances, weights, ratings, rank_weights, asked_in_vain=vain)
+        best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
     return best.ordered()
 
 
 class _Best:
-    """The best hits by rank so far, and which documents may still come among them."""
+    """The best hits by rank so far, and which documents may still come among them.
 
-    def __init__(self, limit: int, ratings: Ratings, weights: Weights) -> None:
+    `standing` tells what author and age make of a record's text score.
+    """
+
+    def __init__(
+        self, limit: int, ratings: Ratings, weights: Weights, standing: Callable[[Row], float]
+    ) -> None:
+        self._standing = standing
         self._limit = limit
         self.ratings = ratings
         self._unrated = weights.most(rated=False)
@@ -187,6 +216,14 @@ class _Best:
         if len(self._held) < self._limit or score * self._unrated >= self._held[0][0]:
             return True
         return self.reaches(score) and self.ratings.may_have(doc)
+
+    def may_take_row(self, row: Row, score: float) -> bool:
+        """The same by its author and age too. Among old notes that spares decoding hundreds of records."""
+        if len(self._held) < self._limit or not self._unrated:
+            return True
+        return self.may_take(row[0], score) and self.may_take(
+            row[0], score * self._standing(row) / self._unrated * (1 + _ROUNDING)
+        )
 
     def enter(self, hit: LocalHit) -> None:
         entry = (hit.rank.score, -hit.held.rowid, hit)
@@ -265,10 +302,11 @@ def _matches(
             part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
         allowed = admitted(db, [doc for doc, _ in part], wanted)
         for doc, score in part:
-            if best is not None and not best.may_take(doc, score):
+            row = allowed.get(doc)
+            if row is None or (best is not None and not best.may_take_row(row, score)):
                 continue
-            held = get_row(db, doc) if doc in allowed else None
-            if held is None or not isinstance(held.record.body, Item):
+            held = held_of_row(row)
+            if not isinstance(held.record.body, Item):
                 continue
             if admit is not None and not admit(held):
                 continue
@@ -296,41 +334,13 @@ def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
     return False if whole and not isinstance(text, PartialText) else None
 
 
-def passage_of(
-    db: sqlite3.Connection, held: Held, query: Query, statistics: Statistics, text_of: TextOf
-) -> Passage | None:
-    """The passage of an item's text, or of its excerpt where the text is not here."""
-    item = held.record.body
-    if not isinstance(item, Item):
-        return None
-    text = text_of(db, held)
-    shown = item.excerpt if text is None else without_heading(text, item.title)
-    matching = None if text is None else _matching_tokens(db, held, item, text, query)
-    return plain_passage(shown, item, query, statistics.weights(), matching) if shown else None
-
-
-def _matching_tokens(
-    db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
-) -> set[str] | None:
-    """Find the tokens of a text that have a stem of the query; None if the index lacks its vector."""
-    vector = None if has_page(held.record) else vector_of(db, held)
-    if vector is None:
-        return None
-    tokens = item_text(item.title, text, item.url).split()
-    is_cut = item.payload is not None and item.payload.size > TEXT_BYTES
-    return vector.tokens_with(tokens, query.stems) if is_cut or len(tokens) == vector.tokens else None
-
-
-def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> set[int]:
-    """Of documents, those that may be shown and that a filter admits."""
+def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> dict[int, Row]:
+    """Of documents, those that may be shown and that a filter admits, with their undecoded rows."""
     clause, values = filter_clauses(wanted)
-    marks = ",".join("?" * len(docs))
-    return {
-        doc
-        for (doc,) in db.execute(
-            # With an index SQLite would go through all records of a kind or author instead of the few rows.
-            f"SELECT rowid FROM record NOT INDEXED WHERE rowid IN ({marks})"  # noqa: S608
-            f" AND kind IN ({ITEM_KIND_LIST}) AND {clause}",
-            (*docs, *values),
-        )
-    }
+    rows = db.execute(
+        # With an index SQLite would go through all records of a kind or author instead of the few rows.
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE rowid IN (SELECT value FROM json_each(?))"  # noqa: S608
+        f" AND kind IN ({ITEM_KIND_LIST}) AND {clause}",
+        (json.dumps([*docs]), *values),
+    )
+    return {row[0]: row for row in rows}

@@ -27,7 +27,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pknd.items.summaries import Holders, fields_of, summary_of
 from pknd.search.comments import CommentsFound, shown_comments
-from pknd.search.local import passage_of
+from pknd.search.item_passages import passage_of
 from pknd.search.suggestions import suggestions
 from pknd.search.texts import TextOf
 from pknd.store.records import Filter, Held

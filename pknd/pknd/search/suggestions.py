@@ -16,7 +16,7 @@ from pknd.search.texts import TextOf
 from pknd.store.index.comments import have_comments
 from pknd.store.index.index import IndexReader
 from pknd.store.index.postings import documents_of
-from pknd.store.records import Filter, Held, get_row
+from pknd.store.records import Filter, Held, held_of_row
 
 MOST_WORDS = 3
 """Words of a query for which others are looked for: each costs a thousand looks into the index."""
@@ -78,10 +78,7 @@ def _newest(db: sqlite3.Connection, index: IndexReader, stem: int, now: int) -> 
     docs = {doc for entries in index.list_of(stem).entries() for doc in documents_of(entries).tolist()}
     newest = sorted(docs - index.forgotten, reverse=True)[:_MOST_DOCUMENTS]
     allowed = admitted(db, newest, Filter(now=now))
-    for doc in newest:
-        held = get_row(db, doc) if doc in allowed else None
-        if held is not None:
-            yield held
+    return (held_of_row(allowed[doc]) for doc in newest if doc in allowed)
 
 
 def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]:

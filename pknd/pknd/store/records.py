@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
@@ -63,6 +63,7 @@ _TAGGINGS = (
 """SQL for the tags that the user and trusted people gave to items. Anybody beyond could tag everything with
 everything."""
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
+Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
 
 @lru_cache(maxsize=1024)
@@ -71,7 +72,7 @@ def decoded(block: bytes) -> Record:
     return decode_record(block)
 
 
-def held_of_row(row: tuple[int, bytes, int, int, int, bytes]) -> Held:
+def held_of_row(row: Row) -> Held:
     """The record of a row of `COLUMNS`."""
     return Held(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
 

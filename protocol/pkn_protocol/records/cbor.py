@@ -105,6 +105,18 @@ def decode(block: bytes, *, most_bytes: int, most_levels: int = MOST_LEVELS) -> 
     return cast("Value", value)
 
 
+def decode_checked(block: bytes) -> Any:
+    """The value of a block that `decode` has accepted before. Links stay tags.
+
+    Raises:
+        BadEncoding: it has been damaged since.
+    """
+    try:
+        return cbor2.loads(block)
+    except cbor2.CBORError as error:
+        raise BadEncoding(f"not CBOR: {error}") from error
+
+
 def _read_link(value: object, _immutable: bool) -> CidLink:
     if type(value) is not bytes or len(value) != CID_BYTES + 1 or value[0] != 0:
         raise ValueError("a link that is no CIDv1 with sha2-256")

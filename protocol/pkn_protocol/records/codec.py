@@ -6,7 +6,15 @@ from collections.abc import Sequence
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES, read_body, write_body
-from pkn_protocol.records.cbor import BadEncoding, CidLink, Value, decode, encode, encode_checked
+from pkn_protocol.records.cbor import (
+    BadEncoding,
+    CidLink,
+    Value,
+    decode,
+    decode_checked,
+    encode,
+    encode_checked,
+)
 from pkn_protocol.records.fields import (
     BadField,
     BadSignature,
@@ -57,6 +65,12 @@ def decode_record(block: bytes) -> Record:
         BadField: a field is missing, wrong, or in contradiction to another.
     """
     return _record_of(decode(block, most_bytes=limits.RECORD_BYTES), block)
+
+
+def glance_at(block: bytes) -> tuple[AuthorId, str, int]:
+    """Read author, kind and claimed date of a record that has been checked before, in a sixth of the time."""
+    fields = decode_checked(block)
+    return fields["author"], fields["kind"], fields.get("dated", fields["time"])
 
 
 def _record_of(value: Value, block: bytes) -> Record:
@@ -264,6 +278,7 @@ __all__ = [
     "check_signatures",
     "countersign_device",
     "decode_record",
+    "glance_at",
     "sign_record",
     "signatures_of",
     "verify_record",

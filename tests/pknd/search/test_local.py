@@ -16,7 +16,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.search import local
-from pknd.search.local import LocalHit, local_query, passage_of, search, statistics_of, told_statistics
+from pknd.search.item_passages import passage_of
+from pknd.search.local import LocalHit, local_query, search, statistics_of, told_statistics
 from pknd.search.texts import TextOf
 from pknd.store.index.index import IndexReader, collection, languages
 from pknd.store.ingest import ingest
