@@ -52,9 +52,10 @@ def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
     """The bytes of an author's records and of the blocks held for them."""
     records = db.execute("SELECT coalesce(sum(length(block)), 0) FROM record WHERE author = ?", (author,))
     blocks = db.execute(
-        # The plus makes SQLite read the blocks in their order on the disk.
-        "SELECT coalesce(sum(size), 0) FROM block WHERE place <> 2 AND +cid IN (SELECT block_use.cid FROM"
-        " block_use JOIN record ON record.rowid = block_use.record WHERE record.author = ?)",
+        # All less the others': so SQLite reads each table and index in its own order, and sorts nothing.
+        "SELECT (SELECT total(size) FROM block WHERE place <> 2) - total(size) FROM block"
+        " WHERE place <> 2 AND rowid IN (SELECT rowid FROM block WHERE NOT EXISTS (SELECT 1 FROM block_use"
+        "  WHERE cid = block.cid AND +record IN (SELECT rowid FROM record WHERE author = ?)))",
         (author,),
     )
     return int(records.fetchone()[0]) + int(blocks.fetchone()[0])
