@@ -7,6 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.term_vector import TermVector
 from pknd.store.index.index import IndexReader
 from pknd.store.index.postings import name_of
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
@@ -17,9 +18,12 @@ PAGE = "<title>Bread</title><script>let secretscript = 1</script><p>Sourdough ri
 
 
 def has_word(node: Node, word: str) -> bool:
-    """Whether a posting of the word is anywhere in the database."""
+    """Whether a term vector or a posting has the word."""
     [stem] = analyse(word, "en")
     with closing(sqlite3.connect(f"file:{node.home / 'pkn.db'}?mode=ro", uri=True)) as db:
+        vectors = db.execute("SELECT length, tokens, stems, sizes FROM term_vector")
+        if any(TermVector(*row).counts(frozenset({stem})) for row in vectors):
+            return True
         index = IndexReader(db)
         return any(len(index.list_of(number)) for number in (stem, name_of(stem)))
 

@@ -52,7 +52,7 @@ def scored_by_texts(
             continue
         # The note of a bookmark is only a part of what it is found by.
         size = 0 if item.payload is None or has_page(hit.held.record) else item.payload.size
-        vector = _vector(db, hit.held, item, text_of) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
+        vector = vector_here(db, hit.held, item, text_of) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
         if vector is None:
             found.append(hit)
             continue
@@ -62,7 +62,7 @@ def scored_by_texts(
     return found
 
 
-def _vector(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
+def vector_here(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
     """Take a text's term vector from the index, or make it if the text has only just come."""
     if item.payload is None or not is_text(item.payload):
         return None

@@ -8,13 +8,14 @@ from collections.abc import Mapping, Sequence
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import text_score, text_stems, without_sketch
+from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.rank import rank
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.config.file import ConfigFile
 from pknd.contents.withheld_texts import WithheldTexts
 from pknd.environment import Environment
+from pknd.search.full_texts import vector_here
 from pknd.search.local import is_claim, is_withheld, phrase_verdict
 from pknd.search.peer_query import PeerHit
 from pknd.search.query_filters import admits, taken_back
@@ -129,8 +130,8 @@ def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | 
     item = one.record.body
     if not one.rowid or not isinstance(item, Item) or item.payload is None or item.payload.size > TEXT_BYTES:
         return None
-    text = state.text_of(db, one)
-    return None if text is None else text_stems(item, text)
+    vector = vector_here(db, one, item, state.text_of)
+    return None if vector is None else vector.sketch()
 
 
 def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:

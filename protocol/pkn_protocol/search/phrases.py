@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
+from unicodedata import normalize
 
-from pkn_protocol.text.analysis import analyse, normal_words
+from pkn_protocol.text.analysis import WORD_CHARS, analyse, normal_words
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import TOLD_APART, without_points
 
 Phrases = Sequence[Sequence[str]]
+_NO_LETTERS = bytes(code for code in range(128) if not chr(code).isalpha())
+_NORMALISED_CHARS = 256
+"""A normal form sorts marks that follow one another, in quadratic time. So it is made in pieces."""
 
 
 def has_phrases(text: str, phrases: Phrases) -> bool:
@@ -23,6 +27,10 @@ def has_any_phrase(text: str, phrases: Phrases) -> bool:
 
 
 def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
+    # Most texts with the words of a phrase lack the phrase, which is seen without reading their words.
+    letters, enough = _latin_letters(text), all if all_of_them else any
+    if not enough(_may_have(letters, phrase) for phrase in phrases):
+        return False
     joined = _joined(plain_words(text))
     # Peers who do not tell C# from C ask for the phrase with a C.
     by_others = joined
@@ -30,7 +38,22 @@ def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
         by_others = _joined(normal_words(text))
     wanted = [without_points(" ".join(phrase)) for phrase in phrases]
     found = (_contains(joined, phrase) or _contains(by_others, phrase) for phrase in wanted)
-    return all(found) if all_of_them else any(found)
+    return enough(found)
+
+
+def _latin_letters(text: str) -> bytes:
+    """Reduce a text to the letters a to z, without accents and spaces."""
+    if text.isascii():
+        plain = text.lower()
+    else:
+        pieces = (text[at : at + _NORMALISED_CHARS] for at in range(0, len(text), _NORMALISED_CHARS))
+        plain = "".join([normalize("NFKD", piece).casefold() for piece in pieces])
+    return plain.encode("ascii", "ignore").translate(None, _NO_LETTERS)
+
+
+def _may_have(letters: bytes, phrase: Sequence[str]) -> bool:
+    """Tell whether a text of these `_latin_letters` may have a phrase. A word that was cut lacks some."""
+    return _latin_letters("".join(phrase)) in letters or any(len(word) >= WORD_CHARS for word in phrase)
 
 
 def _joined(words: Sequence[str]) -> str:

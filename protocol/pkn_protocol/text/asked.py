@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import NamedTuple
 
-from pkn_protocol.text.analysis import WORD_CHARS
+from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
 from pkn_protocol.text.forms import (
     ALIASES,
     TOLD_APART,
@@ -22,6 +23,10 @@ from pkn_protocol.text.forms import (
 )
 from pkn_protocol.text.normal import normal_form
 
+_SIGNS_TO_SPACES = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256))
+_SHARP = re.compile("#(?<=[a-z]#)")
+_REMEMBERED_CHARS = 24
+"""The words of tokens up to this length are remembered: some 3 MiB when full."""
 _BEGINNING = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
 
 
@@ -47,13 +52,35 @@ def asked_words(text: str) -> list[AskedWord]:
 
 def plain_words(text: str) -> list[str]:
     """The words of a text in order, as phrases are looked for in it: with whole names such as C#."""
-    words = []
-    for token in text.split():
-        if token.isascii() and token.isalpha():
-            words.append(token[:WORD_CHARS].lower())
+    words: list[str] = []
+    # One phrase may be looked for in a thousand texts, so plain ASCII is read a paragraph at a time.
+    for paragraph in text.split("\n\n"):
+        if paragraph.isascii() and not _has_name(small := paragraph.lower()):
+            found = small.encode().translate(_SIGNS_TO_SPACES).decode().split()
+            words += (
+                found
+                if max(map(len, found), default=0) <= WORD_CHARS
+                else [word[:WORD_CHARS] for word in found]
+            )
         else:
-            words += map(_cut, read_pieces(normal_form(token)))
+            for token in paragraph.split():
+                words += _known_words(token) if len(token) <= _REMEMBERED_CHARS else _token_words(token)
     return words
+
+
+def _has_name(normal: str) -> bool:
+    """Tell whether a text may have a name with signs, as `read_pieces` finds them."""
+    return "++" in normal or ".net" in normal or ("#" in normal and _SHARP.search(normal) is not None)
+
+
+def _token_words(token: str) -> tuple[str, ...]:
+    normal = normal_form(token)
+    if normal.isalpha() and UNSPACED.search(normal) is None:
+        return (normal[:WORD_CHARS],)
+    return tuple(map(_cut, read_pieces(normal)))
+
+
+_known_words = lru_cache(maxsize=8192)(_token_words)
 
 
 def _asked(token: str) -> Iterator[AskedWord]:

@@ -43,6 +43,9 @@ _ONE_FORM = str.maketrans(
     "\u0671\u0649\u06cc\u06a9\u0629\u06c1\u06d5", "\u0627\u064a\u064a\u0643\u0647\u0647\u0647"
 )
 """Letters that keyboards and habits exchange: alef, yeh, kaf and heh."""
+_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
+"""Words of the scripts from Hebrew on. No earlier one has points or digits of its own."""
+_DIGIT = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
 _TYPED_UMLAUT = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
 _LEAST_UMLAUT_CHARS = 5
@@ -115,8 +118,12 @@ def without_points(word: str) -> str:
     """A normal word as most readers type it: no vowel points, one form of each letter, ASCII digits."""
     if word.isascii():
         return word
-    plain = _POINTS.sub("", normalize("NFD", word)).translate(_ONE_FORM)
-    return normalize("NFC", "".join(str(decimal(char)) if char.isdecimal() else char for char in plain))
+    return normalize("NFC", _LATER_SCRIPTS.sub(_as_typed, normalize("NFD", word)))
+
+
+def _as_typed(match: re.Match[str]) -> str:
+    plain = _POINTS.sub("", match[0]).translate(_ONE_FORM)
+    return _DIGIT.sub(lambda digit: str(decimal(digit[0])), plain)
 
 
 def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator[str]:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection
 
-from pkn_protocol.text.analysis import ANALYSER
-from pkn_protocol.text.sketch import CLASS_OF_COUNT, Sketch, length_code, length_of_code
-from pkn_protocol.text.term_vector import TermVector, term_vector
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.text.term_vector import TermVector, term_vector, whole_sketch
 from pkn_protocol.text.whole import TextStems
 from pkn_protocol.values import value_class
 
@@ -23,13 +21,5 @@ class IndexedText(Sketch):
 
 def stems_for_index(stems: TextStems, words: Collection[str]) -> IndexedText:
     """Count the stems of `whole_stems`. Those of analysis 1 say how long the text is."""
-    classes = {
-        stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in Counter(stems.whole).items()
-    }
-    return IndexedText(
-        ANALYSER,
-        length_of_code(length_code(len(stems.analysed))),
-        classes,
-        term_vector(stems),
-        "\n".join(words),
-    )
+    sketch = whole_sketch(stems.whole, len(stems.analysed))
+    return IndexedText(sketch.analyser, sketch.length, sketch.classes, term_vector(stems), "\n".join(words))

@@ -15,7 +15,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.text.analysis import STEM_BITS
+from pkn_protocol.text.analysis import ANALYSER, STEM_BITS
+from pkn_protocol.text.sketch import CLASS_OF_COUNT, Sketch, length_code, length_of_code
 from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
@@ -37,6 +38,10 @@ class TermVector(NamedTuple):
         """Count how often the text has some stems."""
         stems = self._stems()
         return Counter(stems[_are_wanted(stems, wanted)].tolist())
+
+    def sketch(self) -> Sketch:
+        """Class all stems by their counts, however many they are."""
+        return whole_sketch(self._stems().tolist(), self.length)
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Pick those of the text's first `tokens` that have a wanted stem."""
@@ -64,6 +69,12 @@ def term_vector(text: TextStems) -> TermVector:
         # In a script without spaces a paragraph is one token.
         sizes = _words(text.sizes)
     return TermVector(len(text.analysed), len(text.sizes), bytes(stems), sizes)
+
+
+def whole_sketch(stems: Sequence[int], length: int) -> Sketch:
+    """Make a sketch of any size; `length` is by analysis 1."""
+    classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in Counter(stems).items()}
+    return Sketch(ANALYSER, length_of_code(length_code(length)), classes)
 
 
 def _words(numbers: Sequence[int]) -> bytes:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import sqlite3
 from collections.abc import Mapping
 from dataclasses import replace
@@ -265,3 +266,21 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     assert titles([one]) == ["Wing of a swift in flight"]
     # The row may be another's by now.
     assert both({vain: SOME_CID})[0] == before
+
+
+def test_the_best_few_of_many_ages_and_authors_are_the_first_of_all(
+    db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
+) -> None:
+    chance = random.Random(1)
+    for number in range(300):
+        item = written(
+            anna, f"Note {number}", "drag " * chance.randrange(2, 6) + "air " * chance.randrange(9)
+        ).body
+        dated = chance.choice([None, NOW + DAY, NOW - chance.randrange(3000) * DAY])
+        kind, time = chance.choice(["note"] * 9 + ["page"]), NOW - chance.randrange(900) * DAY
+        ingest(db, chance.choice([anna, bruno, chiara]).record(kind, item, time=time, dated=dated), now=NOW)
+    for near in ({}, {anna: 1, bruno: 2}):
+        whole = titles(find(db, "drag", near=near, limit=300))
+        assert len(whole) == 300
+        for limit in (1, 10, 40):
+            assert titles(find(db, "drag", near=near, limit=limit)) == whole[:limit]

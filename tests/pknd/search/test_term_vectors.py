@@ -1,0 +1,85 @@
+"""Scores and passages from a text's term vector are those that reading the text gives."""
+
+from __future__ import annotations
+
+import random
+import sqlite3
+from collections import Counter
+
+import pytest
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import text_stems
+from pkn_protocol.search.query import parse_query
+from pkn_protocol.text.term_vector import term_vector
+from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
+from pknd.search.full_texts import scored_by_texts
+from pknd.search.item_passages import passage_of
+from pknd.search.local import local_query, statistics_of
+from pknd.search.texts import TextOf
+from pknd.search.unread_documents import Unread, apply, change_of
+from pknd.store.blocks import set_complete
+from pknd.store.index.index import add_document
+from pknd.store.ingest import ingest
+from pknd.store.records import Filter
+from tests.pknd.search.test_local import texts
+from tests.pknd.search.test_unread_documents import WORDS, written
+from tests.pknd.store.people import NOW, Person
+
+TOKENS = (
+    *WORDS,
+    "the",
+    "-",
+    "\n\n",
+    "**frost**",
+    "fr**os**t",
+    "[walked](https://a.example/frost)",
+    "茶道" * 90,
+)
+
+
+def some_text(chance: random.Random) -> str:
+    return " ".join(chance.choices([*TOKENS, *["snow"] * 40], k=chance.randrange(200)))
+
+
+@pytest.mark.parametrize("words", ["frost", "茶 C#", "quince", " ".join(WORDS)])
+def test_a_vector_counts_and_finds_the_words_of_its_text(words: str) -> None:
+    chance, wanted = random.Random(1), parse_query(words, {"en"}).stems
+    for text in ["", "the", *(some_text(chance) for _ in range(20))]:
+        vector, tokens = term_vector(read_stems(text, "en")), text.split()
+        assert vector.counts(wanted) == Counter(stem for stem in whole_stems(text, "en") if stem in wanted)
+        for beginning in (tokens, tokens[:7]):
+            assert vector.tokens_with(beginning, wanted) == set(tokens_with(beginning, "en", wanted))
+
+
+def test_a_home_answers_the_same_before_and_after_it_has_vectors(
+    db: sqlite3.Connection, anna: Person
+) -> None:
+    anna.join(db)
+    chance, held, unread = random.Random(2), {}, []
+    for number in range(12):
+        text = some_text(chance)
+        record = written(anna, number, text, "text/markdown")
+        assert isinstance(record.body, Item)
+        rowid = ingest(db, record, now=NOW).rowid
+        set_complete(db, rowid)
+        add_document(db, rowid, record, public=True, text=text_stems(record.body, text))
+        held[record.id] = text
+        unread.append(Unread(rowid, record, True, True, True, False, False, text))
+
+    def answer(words: str, for_scores: TextOf) -> list[object]:
+        query = parse_query(words, {"en"})
+        asked = query, statistics_of(db, query)
+        hits = local_query(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
+        assert hits
+        return [
+            (hit, passage_of(db, hit.held, *asked, texts(held)))
+            for hit in scored_by_texts(db, hits, *asked, text_of=for_scores)
+        ]
+
+    # As the migration leaves them.
+    db.execute("DELETE FROM term_vector")
+    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")
+    before = {words: answer(words, texts(held)) for words in ("frost", "walk wifi", "茶 note", "C#")}
+    apply(db, [change_of(one) for one in unread])
+    assert {words: answer(words, texts({})) for words in before} == before
