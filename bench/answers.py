@@ -1,11 +1,15 @@
 """Answers with passages over 10,000 notes, beside tantivy with stored texts and snippets.
 
-No question is asked twice. The daemon's time runs from the request on its socket to the parsed result.
-tantivy runs in this process.
+No question is asked twice. pknd's time runs from the request on its socket to the parsed result; its time
+"inside" ends when the result is made, before JSON and HTTP. tantivy runs in this process.
+
+The made notes are short and have few different words. `PKN_BENCH_FOLDER` names a folder of real Markdown
+notes to take in their place.
 """
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -30,7 +34,7 @@ _HITS_WHILE_TYPING = 8
 
 
 def run() -> list[Figure]:
-    documents = notes(NOTES)
+    documents = _documents()
     unasked = iter(questions(documents, 1000))
     ms: dict[str, list[float]] = {}
 
@@ -45,12 +49,20 @@ def run() -> list[Figure]:
         with running(node):
             import_folder(node, folder / "notes")
             wait_until_idle(node)
-            ours = partial(ask, client_of(node))
+            client = client_of(node)
+            inside: list[float] = []
+
+            def ours(words: str, limit: int) -> None:
+                inside.append(ask(client, words, limit=limit)["elapsed_ms"])
+
             for _ in range(ROUNDS):
                 for limit in (10, 20, 200):
                     asked = list(islice(unasked, _A_ROUND if limit == 10 else _A_LONG_ROUND))
                     measure(f"pknd, {limit} results", partial(ours, limit=limit), asked)
+                    ms.setdefault(f"inside, {limit} results", []).append(median(inside[-len(asked) :]))
                     measure(f"tantivy, {limit} results", partial(theirs, limit=limit), asked)
+                phrases = [f'"the {words.split()[0]}"' for words in islice(unasked, _A_LONG_ROUND)]
+                measure("pknd, a phrase", partial(ours, limit=10), phrases)
                 typed = next(unasked)
                 letters = [typed[:end] for end in range(2, len(typed) + 1)]
                 measure("typing", partial(ours, limit=_HITS_WHILE_TYPING), letters)
@@ -61,12 +73,21 @@ def run() -> list[Figure]:
 
     typing = ms.pop("typing")
     return [
-        ratio("10 results, by tantivy", "pknd, 10", "tantivy, 10", LIMIT),
+        ratio("10 results inside, by tantivy", "inside, 10", "tantivy, 10", LIMIT),
+        ratio("… over the socket", "pknd, 10", "tantivy, 10", None),
+        ratio("200 results inside, by tantivy", "inside, 200", "tantivy, 200", None),
         ratio("200 results, by 20", "pknd, 200", "pknd, 20", LIMIT_OF_MANY),
         ratio("… the same of tantivy", "tantivy, 200", "tantivy, 20", None),
         Figure("results after each typed letter", median(typing), "ms", TYPING_MS, samples=typing),
         *(Figure(name, median(samples), "ms", samples=samples) for name, samples in ms.items()),
     ]
+
+
+def _documents() -> dict[str, str]:
+    if not (folder := os.environ.get("PKN_BENCH_FOLDER")):
+        return notes(NOTES)
+    files = enumerate(sorted(Path(folder).rglob("*.md")))
+    return {str(number): f"{path.stem}\n{path.read_text('utf-8', 'replace')}" for number, path in files}
 
 
 def _ms(answer: Callable[[str], object], words: str) -> float:

@@ -14,7 +14,7 @@ from pkn_protocol.search.query import parse_query
 from pknd.search.local import LocalHit, local_query, statistics_of
 from pknd.search.ratings import Ratings
 from pknd.store.ingest import Status, ingest
-from pknd.store.records import Filter, get
+from pknd.store.records import Filter, decoded, get
 from tests.pknd.store.people import NOW, Person
 
 DAY = 86_400_000
@@ -184,12 +184,9 @@ def test_beyond_what_others_can_reach_only_what_was_rated_is_looked_at(
     near = {anna: 1, bruno: 1}
 
     def looked_at() -> tuple[list[LocalHit], int]:
-        """What is found, and how many records were read for it."""
-        statements: list[str] = []
-        db.set_trace_callback(statements.append)
-        hits = found(db, near)
-        db.set_trace_callback(None)
-        return hits, sum("block" in one and "rowid =" in one for one in statements)
+        """What is found, and how many records were decoded for it."""
+        decoded.cache_clear()
+        return found(db, near), decoded.cache_info().misses
 
     before, unrated = looked_at()
     assert 0 < unrated < 200
