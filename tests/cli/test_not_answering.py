@@ -45,7 +45,11 @@ def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run:
 def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run) -> None:
     assert "pknd is not running" in run("status").stderr
     # What holds the home runs, and there is no socket yet.
-    holder = subprocess.Popen([sys.executable, "-c", "input()", "pknd"], stdin=subprocess.PIPE)
+    holder = subprocess.Popen(
+        [sys.executable, "-c", "input('.')", "pknd"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    )
+    # Its command line is empty for a moment after the exec.
+    assert holder.stdout is not None and holder.stdout.read(1)
     (home / "lock").write_text(str(holder.pid))
     result = run("status")
     assert (result.exit_code, result.stderr.startswith("pkn: pknd is starting or stopping")) == (3, True)

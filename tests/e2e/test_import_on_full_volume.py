@@ -22,7 +22,8 @@ def volume(tmp_path: Path) -> Iterator[Path]:
     try:
         yield folder
     finally:
-        subprocess.run(["umount", str(folder)], check=True)
+        # The workers of a killed daemon hold its log open for a moment longer.
+        subprocess.run(["umount", "--lazy", str(folder)], check=True)
 
 
 def test_an_import_on_a_full_volume_tells_what_is_in(volume: Path, tmp_path: Path) -> None:
