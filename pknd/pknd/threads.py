@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ctypes
+import gc
 import os
 import sys
 import threading
@@ -63,7 +64,10 @@ def from_any_thread(listener: Callable[[], None]) -> Callable[[], None]:
 
 
 def release_free_memory() -> None:
-    """Give the heap's free pages back to the system. Without glibc this does nothing."""
+    """Give the heap's free pages back to the system. Without glibc only Python's own go back."""
+    # A single object in the interpreter's caches or free lists keeps an arena of 1 MiB.
+    (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()
+    gc.collect()
     if sys.platform == "linux":
         malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
         if malloc_trim is not None:

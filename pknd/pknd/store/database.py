@@ -27,6 +27,8 @@ ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
 """Up to here the file's structure is checked at every start (some 0.2 s); a larger one after a crash, and
 otherwise little by little after the start."""
 _BUSY_TIMEOUT_MS = 10_000
+_CACHED_STATEMENTS = 128
+"""The default of sqlite3."""
 _READER_CACHE_KIB = 4 * 1024
 # The writer's pages of one group commit; beyond that SQLite spills into the log early, which is harmless.
 _WRITER_CACHE_KIB = 16 * 1024
@@ -77,6 +79,14 @@ def open_reader(path: Path) -> sqlite3.Connection:
     connection.execute("PRAGMA temp_store = MEMORY")
     connection.execute("PRAGMA query_only = ON")
     return connection
+
+
+def empty_caches(connection: sqlite3.Connection) -> None:
+    """Free a connection's cached pages and statements. A statement keeps the values of its last batch."""
+    # sqlite3 has no call for this, so short statements push the others out.
+    for number in range(_CACHED_STATEMENTS):
+        connection.execute(f"SELECT {number}").close()
+    connection.execute("PRAGMA shrink_memory")
 
 
 def log_of(path: Path) -> Path:

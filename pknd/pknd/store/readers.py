@@ -42,12 +42,22 @@ class ReaderPool:
         """Run `work` in the calling thread, which is not that of the event loop."""
         return self._run(work)
 
+    def release_memory(self) -> None:
+        """Close all connections with their caches, unless a read is in progress. Reads open new ones."""
+        with self._gate:
+            if not self._active and not self._closed:
+                self._close_connections()
+
     def close(self) -> None:
         """Finish what was accepted and close the connections; blocking."""
         self._executor.shutdown()
         with self._gate:
             self._closed = True
             self._gate.wait_for(lambda: self._active == 0)
+        self._close_connections()
+
+    def _close_connections(self) -> None:
+        self._local = threading.local()
         for connection in self._connections:
             connection.close()
         self._connections.clear()

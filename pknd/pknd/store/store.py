@@ -19,7 +19,7 @@ from pkn_protocol.control.status import LogLevel
 from pknd import log
 from pknd.store.arrivals import ArrivalFeed
 from pknd.store.backups import backup_is_due, remove_unfinished_backups
-from pknd.store.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME, open_database
+from pknd.store.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME, empty_caches, open_database
 from pknd.store.erasure import IDLE_SECONDS, Eraser
 from pknd.store.errors import translated
 from pknd.store.files import BlockFiles
@@ -238,7 +238,8 @@ class Store:
         """Give back the memory that an import or a long sync has taken."""
         if self._connection.total_changes >= self._release_at:
             self._release_at = self._connection.total_changes + _MANY_CHANGES
-            self._connection.execute("PRAGMA shrink_memory")
+            empty_caches(self._connection)
+            self._readers.release_memory()
             release_free_memory()
 
     def _back_up_growth(self) -> None:

@@ -130,6 +130,8 @@ class GroupWriter:
                     break
                 jobs.append(job)
             self._do(jobs)
+            # A job may hold a whole batch, and the next one may come in hours.
+            first = job = None
 
     def _do(self, jobs: list[Job]) -> None:
         try:
