@@ -14,7 +14,7 @@ from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.vocabulary import listed_words
-from pkn_protocol.text.whole import read_stems
+from pkn_protocol.text.whole import both_stems, read_stems
 from pknd.capture.excerpts import clipped, excerpt_of
 from pknd.capture.html import seen_text
 
@@ -69,4 +69,5 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     stems, seen = index.analysed, seen_text(text, item.media_type)
     if seen is not text:
         index = read_stems(item_text(title, seen, item.url), lang)
-    return Analysed(title, lang, excerpt, stems_for_index(index, listed_words(seen))), stems
+    indexed = stems_for_index(index, listed_words(seen), both_stems(title, lang))
+    return Analysed(title, lang, excerpt, indexed), stems

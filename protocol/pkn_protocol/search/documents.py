@@ -57,7 +57,7 @@ def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = N
         for stem, kind in page.classes.items():
             terms.classes[stem] = max(kind, terms.classes.get(stem, 0))
         terms = Terms(terms.classes, length_of(terms.length + page.length, ()))
-    names = names_of(item)
+    names = names_of(item, text.title if isinstance(text, IndexedText) else None)
     for stem in names:
         terms.classes.setdefault(stem, 0)
     return Terms(terms.classes, terms.length, names)

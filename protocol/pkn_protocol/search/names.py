@@ -11,7 +11,7 @@ from enum import IntEnum
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
-from pkn_protocol.text.whole import both_stems, whole_stems
+from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
 
 MOST_WORDS = 6
 """In longer questions names count nothing. Whoever types a whole title finds it by its text, and each word
@@ -32,11 +32,11 @@ WEIGHTS = (2.0, 4.2, 4.6, 5.0)
 _SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
-def names_of(item: Item) -> dict[int, int]:
-    """The stems that an item is called by, each with its `Name`."""
+def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
+    """The stems that an item is called by, each with its `Name`. `title`: as in `IndexedText`."""
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
-    analysed, whole = both_stems(item.title, lang)
+    analysed, whole = title or both_stems(item.title, lang)
     kind = _SHORT_TITLES.get(len(set(analysed)), Name.TITLE)
     names.update(dict.fromkeys(whole, int(kind)))
     return names

@@ -40,6 +40,7 @@ _ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,
 _ASCII_WORD = re.compile("[0-9a-z]+")
 _WITH_FORMS = TOLD_APART | ALIASES.keys()
 
+BothStems: TypeAlias = tuple[list[int], list[int]]
 _Stems: TypeAlias = tuple[int, ...]
 
 
@@ -60,7 +61,7 @@ def whole_stems(text: str, lang: str) -> list[int]:
     return both_stems(text, lang)[1]
 
 
-def both_stems(text: str, lang: str) -> tuple[list[int], list[int]]:
+def both_stems(text: str, lang: str) -> BothStems:
     """The stems of `analyse` and those of `whole_stems`, for less than the two cost one by one."""
     return read_stems(text, lang)[:2]
 
