@@ -43,6 +43,7 @@ class Names:
     def __init__(self, roots: Iterable[str] = ()) -> None:
         self.paths: list[str] = []
         self._roots = tuple(dict.fromkeys(_folded(root) for root in roots))
+        self._called: list[Sequence[str]] = []
         self._folded: list[str] = []
         self._by_path: dict[str, _Numbers] = {}
         self._by_name: dict[str, _Numbers] = {}
@@ -52,9 +53,17 @@ class Names:
 
     def add(self, path: str) -> int:
         """Add a file, whose number this returns."""
-        number = len(self.paths)
-        folded = _folded(path)
         self.paths.append(path)
+        self._called.append(())
+        return len(self.paths) - 1
+
+    def call(self, number: int, names: Sequence[str]) -> None:
+        """Set the aliases and titles of a file, before the next `find`."""
+        self._called[number] = names
+
+    def _index(self, number: int) -> None:
+        path = self.paths[number]
+        folded = _folded(path)
         self._folded.append(path if folded == path else folded)
         key = _key(self._folded[number])
         _put(self._by_path, key, number)
@@ -64,16 +73,15 @@ class Names:
             _put(self._by_folder, posixpath.basename(posixpath.dirname(key)), number)
         for name in _other_names(stem):
             _put(self._by_alias, name, number)
-        return number
-
-    def call(self, number: int, names: Iterable[str]) -> None:
-        """Add aliases or titles of a file."""
-        for name in names:
+        for name in self._called[number]:
             if alias := _named(name):
                 _put(self._by_alias, alias, number)
 
     def find(self, link: str, path: str) -> int | None:
         """The file that a link in the file at `path` means; None where that is none of these."""
+        # Indexed only now: many folders have no links.
+        for number in range(len(self._folded), len(self.paths)):
+            self._index(number)
         found = self._found(link, path)
         return None if found is None else self._as_written(found, link, path)
 

@@ -18,6 +18,7 @@ from pkn_protocol.records.payload import (
     seal_chunk,
     stored_size,
 )
+from pkn_protocol.values import value_class
 from pknd.authoring.media import opened
 from pknd.capture.captured import Captured, CaptureError
 from pknd.capture.files import shown
@@ -40,7 +41,7 @@ class FileReference:
     pieces: tuple[Piece, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class PlannedPayload:
     """Payload with the blocks to store, or a reference if the file stays in its place. `is_copied`: it will
     not stay, so its blocks are stored too. `same_as`: the version that has these blocks already."""

@@ -8,13 +8,14 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.work import LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import LINKS
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
 from pknd.authoring.bookmarks import note_of
 from pknd.authoring.carry_over import carried
 from pknd.authoring.payloads import is_content_of
@@ -34,7 +35,7 @@ AS_BEFORE = "as before"
 """The reason for an audience that only an earlier version gives."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Readers:
     """For whom a file is meant: `asked` for by the request, `stated` by its text with the `reason`, at `most`
     those who may read a note that shows it; `default` where nobody says it. `keeps`: without a stated one an
@@ -64,7 +65,7 @@ class Readers:
         return found, why
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Plan:
     """What is to become of a file.
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -19,6 +18,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.rosters import name_in, named_circles
 from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
 from pknd.authoring.analysis import Analysed, analyse_items
 from pknd.authoring.drafts import item_body, wording_of
 from pknd.authoring.media import described
@@ -41,7 +41,7 @@ from pknd.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_ep
 from pknd.trust.view import CurrentView, PeopleView
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Draft:
     """Item to write; `item` and `replaces` are set for a later version. `traces`: what a camera wrote into a
     picture or a film stays in it."""
@@ -66,7 +66,7 @@ class Draft:
     """The text of a bookmark's page, just fetched."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Made:
     """`record` is what people cite; `wire` what travels (the same, or the sealed record around it)."""
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 from pathlib import Path
 
+from pkn_protocol.values import value_class
 from pknd.capture.lines import FENCES
 from pknd.errors import DomainError
 
@@ -28,7 +29,7 @@ class ItemKind(StrEnum):
     FILE = "file"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Captured:
     """One item's content.
 

@@ -84,6 +84,9 @@ def note_text(note: ExportNote) -> str:
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
     """Apply the fields that an export noted of a file; blocking. The text's own word on its readers counts
     more."""
+    # Few folders have a note, and pathlib takes five times as long to tell.
+    if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
+        return captured
     noted = read_note(path.parent).files.get(os.fsencode(path.name).decode("utf-8", "replace"))
     if noted is None or (said := noted.fields) is None:
         return captured

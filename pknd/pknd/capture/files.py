@@ -70,7 +70,7 @@ def capture_file(path: Path) -> Captured:
             captured = with_noted_fields(_capture(path, file, about.st_size), path)
         except OSError as error:
             raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
-    parts = path.parts[:-1] + (path.resolve().parts[:-1] if path.is_symlink() else ())
+    parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
     folder = next((part for part in parts if part in _HELD_BACK), None)
     if folder is not None and (captured.audience != PRIVATE or captured.circle is not None):
         reason = f"it is in a folder {folder}"

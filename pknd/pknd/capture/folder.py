@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Protocol
 
 from pkn_protocol.control.work import HIDDEN
+from pkn_protocol.values import value_class
 from pknd.capture.captured import CaptureError
 from pknd.capture.clutter import NEVER_TAKEN, clutter_by_content, clutter_file, clutter_folder
 from pknd.capture.files import shown
@@ -24,7 +25,7 @@ from pknd.capture.secret_files import (
 MOST_LEVELS = 64
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FoundFile:
     """File of a walk, or the reason for leaving it out.
 
@@ -132,12 +133,13 @@ class _Walk:
         rules = rules.inside(folder, names)
         if self.known is not None:
             self.known.enter(folder)
+        parent = Path(folder)
         for entry in entries:
             if entry.name in NEVER_TAKEN:
                 continue
             if self.known is not None and entry.is_file(follow_symlinks=False) and self.known.is_known(entry):
                 continue
-            path = Path(entry.path)
+            path = parent / entry.name
             if entry.is_symlink():
                 if self.everything or not entry.name.startswith("."):
                     yield from _linked(path, self.root)

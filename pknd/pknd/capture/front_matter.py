@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from pkn_protocol.values import value_class
 from pknd.capture.fields import (
     KEY,
     Field,
@@ -51,7 +52,7 @@ _IN_JSON = re.compile(r"""["']([^"'\n]{1,40})["']\s*:\s*["']?([^"',}\n]{1,40})""
 _BLANK = "\ufeff\u200b \t\r\n"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FrontMatter:
     """`entries` are the fields in their order, and `body` is the text behind them, or the whole text where
     there is no front matter.

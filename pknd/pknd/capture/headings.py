@@ -58,7 +58,7 @@ def heading_of(body: str) -> str:
 
 def plain_title(text: str) -> str:
     """One line of Markdown as it is read: no marks, and none of a closing `#`. `C#` keeps its own."""
-    text = _CLOSING.sub("", text.strip())
+    text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
     if not _MARKS.isdisjoint(text):
         for mark, seen in _MARKUP:
             text = mark.sub(seen, text)

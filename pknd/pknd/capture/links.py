@@ -44,6 +44,7 @@ _TEMPLATE = re.compile(
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
 )
 
+_SIGNS = ("](", "[[", "]:", "pkn:", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
 _MARK = "\ue000"
 """Around the number of a link, in place of its target; a character of private use."""
@@ -117,7 +118,8 @@ def found_links(body: str) -> list[FoundLink]:
 
 def _may_link(body: str) -> bool:
     # Looked for plainly first: most texts have none, and expressions try every character.
-    return any(sign in body for sign in ("](", "[[", "]:", "pkn:", "{%", "{{")) or "<" in body
+    # A single character is found many times faster than two.
+    return any(sign[-1] in body and sign[0] in body and sign in body for sign in _SIGNS)
 
 
 def _found(body: str) -> Iterator[FoundLink]:

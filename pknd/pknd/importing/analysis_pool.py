@@ -83,7 +83,7 @@ class _Worker:
                     # Loading numpy would start threads that spin on each core.
                     env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
                     # An interrupt from the terminal is for the daemon, which ends this process.
-                    start_new_session=True,
+                    process_group=0,
                 )
             except OSError:
                 self._socket.close()

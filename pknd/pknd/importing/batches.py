@@ -166,7 +166,7 @@ class BatchWriter:
                 continue
             if len(links) < len(survey.files[number].links):
                 done.late.append(LateLinks(number, unchanged=False))
-                survey.keep(number, batch.captured[number])
+                survey.kept.put(number, batch.captured[number])
             survey.items[number] = one.record.item_id
             made[number] = one
             if note is not None:

@@ -41,12 +41,13 @@ from pknd.importing.survey import Survey, begin_survey, failure
 from pknd.importing.unfolded import Unfolded
 from pknd.importing.wide_audiences import left_for
 from pknd.store.sources import describe_sources, move_source, put_sources
-from pknd.threads import over
+from pknd.threads import over, release_free_memory
 from pknd.trust.audiences import audience_label, find_audience, width
 from pknd.trust.circles import PRIVATE
 from pknd.trust.view import PeopleView
 
 _READ_AT_ONCE = 128
+_MANY_FILES = 5000
 MOST_FILES = 1_000_000
 
 
@@ -107,16 +108,18 @@ class Importer:
                 async for progress in writing:
                     yield progress
                 async for step in steps:
-                    if isinstance(step, ImportSummary):
-                        summary = unfolded.told(step)
+                    if isinstance(told := unfolded.told(step), ImportSummary):
+                        summary = told
                     else:
-                        yield unfolded.told(step)
+                        yield told
         finally:
             try:
                 await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
                 await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
         if summary is not None:
+            if summary.imported + summary.unchanged >= _MANY_FILES:
+                await asyncio.to_thread(release_free_memory)
             yield summary
 
     async def _import(
@@ -129,6 +132,8 @@ class Importer:
         if len(found) > MOST_FILES:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
         files = [one.path for one in found if one.problem is None and one.ignored is None]
+        left_out = [one for one in found if one.problem is not None or one.ignored is not None]
+        del found
         roots = [Path(path) for path in request.paths]
         people = self._publisher.people
         default = self._config.config.default_audience if chosen is None else chosen.usual
@@ -170,14 +175,14 @@ class Importer:
             gone_from,
             self._env,
             unfolded.others(roots) if chosen is None else (),
-            {one.path for one in found},
+            [*files, *(one.path for one in left_out)],
             planned.elsewhere,
         )
         new = {number: one for number, one in planned.new.items() if number in done.stored or request.dry_run}
         yield ImportSummary(
             len(new),
             len(planned.same),
-            (*_problems(found), *survey.failed, *done.failed.values()),
+            (*_problems(left_out), *survey.failed, *done.failed.values()),
             dict(Counter(audience_label(people, one.audience) for one in new.values())),
             request.dry_run,
             tuple(planned.skipped),
@@ -186,7 +191,7 @@ class Importer:
             linked,
             tuple(gone),
             _files(new, people) if request.dry_run else (),
-            ignored=ignored_files(found),
+            ignored=ignored_files(left_out),
             with_place=0 if traces else _with_place(survey, new),
         )
 

@@ -18,7 +18,7 @@ from pknd.store.sources import Source, paths_of, places_below, sources_below
 
 
 def gone_from(
-    env: Environment, roots: Iterable[Path], found: AbstractSet[Path], known: AbstractSet[Path]
+    env: Environment, roots: Iterable[Path], found: Iterable[Path], known: AbstractSet[Path]
 ) -> tuple[list[GoneFile], list[FileNote]]:
     """Find items of missing files below `roots`, and word a notice for folders; blocking.
 
@@ -36,9 +36,9 @@ def gone_from(
         if places <= here:
             continue
         below = env.store.read_now(partial(sources_below, folder=root))
-        missing = [one for one in below if one.path not in found and one.path not in known]
+        missing = [one for one in below if os.fsencode(one.path) not in here and one.path not in known]
         missing = [one for one in missing if _is_gone(one.path)]
-        if missing and not any(path.is_relative_to(root) for path in found):
+        if missing and not any(Path(os.fsdecode(path)).is_relative_to(root) for path in here):
             notes.append(FileNote(shown(root), _EMPTY.format(len(missing))))
         else:
             lost += missing

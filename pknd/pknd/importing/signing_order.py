@@ -13,7 +13,9 @@ from collections.abc import Mapping, Sequence
 def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     """Order files by what they link to; `links` has those of each file that is to be signed."""
     waiting = {
-        number: {to for to in targets if to in links and to != number} for number, targets in links.items()
+        number: {to for to in targets if to in links and to != number}
+        for number, targets in links.items()
+        if targets
     }
     linked_by: dict[object, list[int]] = {}
     for number, targets in waiting.items():
@@ -23,10 +25,10 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     wanted = sorted(
         (number for number in waiting if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
     )
-    ready = deque(number for number, targets in waiting.items() if not targets)
+    ready = deque(number for number in links if not waiting.get(number))
     ordered: dict[int, None] = {}
     first = iter(wanted)
-    while len(ordered) < len(waiting):
+    while len(ordered) < len(links):
         if not ready:
             ready.append(next(number for number in first if number not in ordered))
         number = ready.popleft()

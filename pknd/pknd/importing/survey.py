@@ -8,7 +8,6 @@ as a bounded part of memory holds them; the others are read again.
 from __future__ import annotations
 
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -28,20 +27,24 @@ from pknd.capture.captured import Captured, CaptureError
 from pknd.capture.files import shown
 from pknd.errors import DomainError
 from pknd.importing.earlier_attachments import shown_before
+from pknd.importing.kept_contents import KeptContents
 from pknd.importing.known_bookmarks import KnownBookmarks
 from pknd.importing.unfolded import Unfolded
 from pknd.importing.vault_folders import VaultFolders
 from pknd.store.files import BlockFiles
 from pknd.store.imports import roots_of
-from pknd.store.sources import Source, SourceFile, audience_of_source, has_sources, shown_by, sources_below
+from pknd.store.sources import (
+    Source,
+    SourceFile,
+    audience_of_source,
+    has_sources,
+    shown_by,
+    source_at,
+    sources_below,
+)
 from pknd.trust.audiences import audience_of, width
 from pknd.trust.circles import PRIVATE
 from pknd.trust.view import PeopleView
-
-KEPT_BYTES = 48 * 1024 * 1024
-"""Of texts that are kept for the writing: some 10,000 notes."""
-_LEAST_SLIMMED_BYTES = 2048
-"""The bytes of shorter notes cost less memory than it takes time to make them again."""
 
 _PLAIN_TEXT = ".txt"
 _MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (_PLAIN_TEXT, ".html", ".htm"))
@@ -67,13 +70,13 @@ class Surveyed:
 
 @dataclass(slots=True)
 class Survey:
-    """All files of an import. `items` has the item of each file number, as far as it is one; `published` what
-    was published before from the same folders and was not met yet. `keeps` and `renamed`: as in `Chosen`."""
+    """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
+    mean files that were published before from below `roots`. `keeps` and `renamed`: as in `Chosen`."""
 
     asked: str | None
     default: str
     names: Names
-    published: dict[Path, Source] = field(default_factory=dict)
+    roots: Sequence[Path] = ()
     files: dict[int, Surveyed] = field(default_factory=dict)
     items: dict[int, Cid] = field(default_factory=dict)
     failed: list[FailedFile] = field(default_factory=list)
@@ -85,13 +88,14 @@ class Survey:
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
     folders: VaultFolders = field(default_factory=VaultFolders)
+    kept: KeptContents = field(default_factory=KeptContents)
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _taken: set[Path] = field(default_factory=set)
+    _readers: dict[Readers, Readers] = field(default_factory=dict)
+    """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_elsewhere: dict[int, str] = field(default_factory=dict)
-    _kept: OrderedDict[int, Captured] = field(default_factory=OrderedDict)
-    _kept_bytes: int = 0
 
     def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
@@ -114,9 +118,8 @@ class Survey:
             readers = Readers(
                 self.default, self.asked, captured.audience, captured.audience_reason, keeps=self.keeps
             )
-            source = self.published.pop(place, None) or self._renamed(place)
-            if source is None and known:
-                source = source_of(db, file, self._taken)
+            readers = self._readers.setdefault(readers, readers)
+            source = (self._renamed(db, place) or source_of(db, file, self._taken)) if known else None
             if source is None and self.returned is not None:
                 source = self.returned.take(db, file, captured)
             elif source is not None and self.returned is not None:
@@ -136,33 +139,38 @@ class Survey:
                 self.items[number] = source.item
                 one.before = audience_of_source(db, source)
             if source is None or source.digest != file.digest:
-                self.keep(number, captured)
+                self.kept.put(number, captured)
                 self.new_chars += len(captured.text or "")
 
-    def _renamed(self, path: Path) -> Source | None:
+    def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
         before = self.renamed.get(path)
-        return None if before is None or before in self._taken else self.published.get(before)
+        if before is None or before in self._taken:
+            return None
+        return source_at(db, path) or source_at(db, before)
 
     def leave(self, number: int) -> None:
         """Leave a file for a later import."""
         one = self.files.pop(number)
         self._hrefs.pop(number, None)
-        if (kept := self._kept.pop(number, None)) is not None:
-            self._kept_bytes -= _bytes_of(kept)
+        self.kept.take(number)
         if one.source is None:
             self.items.pop(number, None)
 
     def add_published(self, db: sqlite3.Connection, files: BlockFiles) -> None:
         """Add what was published before from the same folders and is not imported now: links may mean it, and
         it may show what is."""
-        before = [source for path, source in self.published.items() if path not in self._taken]
+        has_shown = any(one.is_shown for one in self.files.values())
+        if not self._hrefs and not has_shown:
+            return
+        before = [
+            one for root in self.roots for one in sources_below(db, root) if one.path not in self._taken
+        ]
         for source in before:
             number = self.names.add(str(source.path))
             self.names.call(number, source.file.names)
             self.items[number] = source.item
-        self.published.clear()
-        if any(one.is_shown for one in self.files.values()):
+        if has_shown:
             for number, audience in shown_before(db, files, before, self.names, self._is_shown_by):
                 self._note_shown(number, audience)
         others = {item for number, item in self.items.items() if number not in self.files}
@@ -227,7 +235,8 @@ class Survey:
 
     def path(self, number: int) -> Path:
         """Return where a file is read; an entry of an export is known by another place."""
-        return Path(self.names.paths[number])
+        path, one = self.names.paths[number], self.files.get(number)
+        return one.file.path if one is not None and str(one.file.path) == path else Path(path)
 
     def _reach(self, number: int, widest_yet: dict[int, str]) -> str:
         """Find the audience of a file that shows others."""
@@ -241,10 +250,8 @@ class Survey:
         Raises:
             CaptureError: it cannot be read any more, or says something else now.
         """
-        kept = self._kept.pop(number, None)
-        if kept is not None:
-            self._kept_bytes -= _bytes_of(kept)
-            return _whole(kept)
+        if (kept := self.kept.take(number)) is not None:
+            return kept
         one = self.files[number]
         captured = self._capture(path := self.path(number))
         if captured.audience != one.readers.stated or digest_of(path, captured) != one.file.digest:
@@ -255,13 +262,6 @@ class Survey:
     def _capture(self, path: Path) -> Captured:
         captured = self.unfolded.capture(path)
         return captured if self.people is None else with_circle(captured, self.people, self.asked)
-
-    def keep(self, number: int, captured: Captured) -> None:
-        """Keep a file's content, if there is room for it."""
-        slim = _slim(captured)
-        if self._kept_bytes + _bytes_of(slim) <= KEPT_BYTES:
-            self._kept[number] = slim
-            self._kept_bytes += _bytes_of(slim)
 
 
 def begin_survey(
@@ -282,12 +282,11 @@ def begin_survey(
         roots += [path if path.is_dir() else path.parent, *roots_of(db, path)]
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
-    published = {source.path: source for root in widest(roots) for source in sources_below(db, root)}
     return Survey(
         asked,
         default,
         Names(map(str, dict.fromkeys(roots))),
-        published,
+        widest(roots),
         returned=ReturnedItems(db, people.me),
         people=people,
         bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
@@ -310,31 +309,3 @@ def failure(path: Path, error: DomainError | None) -> FailedFile:
     if error is None:
         return FailedFile(shown(path), "")
     return FailedFile(shown(path), joined(error.message.removeprefix(shown(path)).strip(), error.hint))
-
-
-def _slim(captured: Captured) -> Captured:
-    """Drop the bytes of a longer note if its text has them all."""
-    if (
-        captured.size < _LEAST_SLIMMED_BYTES
-        or not captured.text
-        or captured.data is None
-        or captured.media_type != "text/markdown"
-    ):
-        return captured
-    return (
-        replace(captured, data=None)
-        if captured.text.encode("utf-8", "replace") == captured.data
-        else captured
-    )
-
-
-def _whole(captured: Captured) -> Captured:
-    if captured.data is not None or captured.path is not None or not captured.size or captured.text is None:
-        return captured
-    return replace(captured, data=captured.text.encode("utf-8"))
-
-
-def _bytes_of(captured: Captured) -> int:
-    """Estimate the memory that a captured file takes."""
-    text = captured.text or ""
-    return 2000 + len(captured.data or b"") + len(text) * (1 if text.isascii() else 2)

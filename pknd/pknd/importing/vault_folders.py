@@ -19,16 +19,16 @@ class VaultFolders:
     """Folders that were looked at, each with its tag; None outside a vault and at its top."""
 
     def __init__(self) -> None:
-        self._tags: dict[Path, str | None] = {}
+        self._tags: dict[str, str | None] = {}
 
     def filed(self, path: Path, captured: Captured) -> Captured:
         """Add the tag of its folder to a new note; blocking. Notes that were imported before have none, and
         stay unchanged."""
         if captured.media_type != _NOTE:
             return captured
-        folder = path.parent
+        folder = str(path).removesuffix(path.name)
         if folder not in self._tags:
-            self._tags[folder] = _tag_of(folder)
+            self._tags[folder] = _tag_of(path.parent)
         tag = self._tags[folder]
         # A note that is shared has no tag that would keep it private.
         if tag is None or readers_of((), (tag,)).audience is not None:

@@ -6,11 +6,11 @@ import json
 import os
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 from hashlib import blake2b
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
 from pknd.store.imports import forget_imported
 from pknd.store.left_items import forget_left, note_left
 from pknd.store.rows import insert_rows
@@ -22,7 +22,7 @@ _MARK_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class SourceFile:
     """A file as it was read.
 
@@ -36,7 +36,7 @@ class SourceFile:
     names: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Source:
     """A file, the item that it is and the version that came of it."""
 
