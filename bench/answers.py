@@ -74,7 +74,7 @@ def run() -> list[Figure]:
     typing = ms.pop("typing")
     return [
         ratio("10 results inside, by tantivy", "inside, 10", "tantivy, 10", LIMIT),
-        ratio("… over the socket", "pknd, 10", "tantivy, 10", None),
+        ratio("… over the socket", "pknd, 10", "tantivy, 10", LIMIT),
         ratio("200 results inside, by tantivy", "inside, 200", "tantivy, 200", None),
         ratio("200 results, by 20", "pknd, 200", "pknd, 20", LIMIT_OF_MANY),
         ratio("… the same of tantivy", "tantivy, 200", "tantivy, 20", None),

@@ -6,12 +6,12 @@ import sqlite3
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.passages import READ_CHARS, Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import item_text
 from pknd.search.plain_passages import plain_passage
-from pknd.search.texts import TEXT_BYTES, TextOf, without_heading
+from pknd.search.texts import TextOf, without_heading
 from pknd.store.index.term_vectors import vector_of
 from pknd.store.records import (
     Held,
@@ -34,10 +34,10 @@ def passage_of(
 def _matching_tokens(
     db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
 ) -> set[str] | None:
-    """Find the tokens of a text that have a stem of the query; None if the index lacks its vector."""
-    vector = None if has_page(held.record) else vector_of(db, held)
+    """Find the tokens of a text that have a stem of the query; None if its vector cannot tell."""
+    vector = None if has_page(held.record) or len(text) > READ_CHARS else vector_of(db, held)
     if vector is None:
         return None
     tokens = item_text(item.title, text, item.url).split()
-    is_cut = item.payload is not None and item.payload.size > TEXT_BYTES
-    return vector.tokens_with(tokens, query.stems) if is_cut or len(tokens) == vector.tokens else None
+    # A byte order mark may be a token here, and none at the import.
+    return vector.tokens_with(tokens, query.stems) if len(tokens) == vector.tokens else None

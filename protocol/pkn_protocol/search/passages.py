@@ -10,13 +10,13 @@ from math import fsum
 from typing import TypeAlias
 
 from pkn_protocol.search.phrases import has_phrases as has_phrases
-from pkn_protocol.search.query import Query, Term
+from pkn_protocol.search.query import Query
 from pkn_protocol.text.analysis import Word
 from pkn_protocol.text.whole import tokens_with, whole_words
 from pkn_protocol.values import value_class
 
 PASSAGE_CHARS = 240
-_READ_CHARS = 200_000
+READ_CHARS = 200_000
 """Passages are looked for in this much of a text."""
 _LEAD_CHARS = 60
 """What stands before the first word that is marked, at most; less where a sentence begins."""
@@ -53,10 +53,10 @@ def best_passage(
     `weights` are those of the query's terms. Of equal windows the one with more of its terms side by side,
     then the first. `matching` has all tokens of the text with a stem of the query, if they are known.
     """
-    text = text[:_READ_CHARS]
+    text = text[:READ_CHARS]
     if matching is None:
         matching = tokens_with(set(text.split()), lang, query.stems)
-    hits = _hits(text, lang, query.terms, matching)
+    hits = _hits(text, lang, query, matching)
     if not hits:
         return None
     begin = _begin(text, _best_start(hits, weights))
@@ -65,16 +65,18 @@ def best_passage(
     return Passage(_one_line(text[begin:end]), begin, tuple(_merged(inside)))
 
 
-def _hits(text: str, lang: str, terms: Sequence[Term], matching: Collection[str]) -> list[_Hit]:
+def _hits(text: str, lang: str, query: Query, matching: Collection[str]) -> list[_Hit]:
     numbers: dict[int, int] = {}
-    for number, term in enumerate(terms):
+    for number, term in enumerate(query.terms):
         for stem in term.stems:
             numbers.setdefault(stem, number)
     # Texts repeat themselves: each distinct token is read once.
     within = {
         token: [
             (word.start, word.end, found[0])
-            for word in (_words_in if len(token) <= _REMEMBERED_CHARS else whole_words)(token, lang)
+            for word in (_words_in if len(token) <= _REMEMBERED_CHARS else whole_words)(
+                token, lang, query.stems
+            )
             if (found := [numbers[stem] for stem in word.stems if stem in numbers])
         ]
         for token in matching
@@ -86,9 +88,9 @@ def _hits(text: str, lang: str, terms: Sequence[Term], matching: Collection[str]
     ]
 
 
-@lru_cache(maxsize=256)
-def _words_in(token: str, lang: str) -> tuple[Word, ...]:
-    return tuple(whole_words(token, lang))
+@lru_cache(maxsize=64)
+def _words_in(token: str, lang: str, wanted: frozenset[int]) -> tuple[Word, ...]:
+    return tuple(whole_words(token, lang, wanted))
 
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:

@@ -1,4 +1,4 @@
-"""Term vectors: the stems of a whole text in order, and which token each is from (SPEC, On disk, Postings).
+"""Term vectors: the stems of a whole text in order, and which token each is from (SPEC, On disk).
 
 A token is what stands between white space. With its vector a query counts and finds words in a text without
 analysing it again, which takes a millisecond for a few kB.
@@ -44,14 +44,12 @@ class TermVector(NamedTuple):
         return whole_sketch(self._stems().tolist(), self.length)
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
-        """Pick those of the text's first `tokens` that have a wanted stem."""
+        """Pick those of the text's `tokens` that have a wanted stem."""
         ends = np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _WORD).cumsum(
             dtype=np.intp
         )
         [places] = _are_wanted(self._stems(), wanted).nonzero()
-        return {
-            tokens[number] for number in ends.searchsorted(places, "right").tolist() if number < len(tokens)
-        }
+        return {tokens[number] for number in ends.searchsorted(places, "right").tolist()}
 
     def _stems(self) -> NDArray[np.uint32]:
         words: NDArray[np.uint32] = np.ndarray(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence, Set
+from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.text.analysis import Analyser, Word, stem_hash
@@ -87,8 +88,11 @@ def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]
     return [token for token in tokens if not lacks((known(token) or reader.stems_of(token))[1])]
 
 
-def whole_words(text: str, lang: str) -> Iterator[Word]:
-    """The words of a text with their places and all stems under which `whole_stems` has them, for marks."""
+def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
+    """The words of a text with their places and the stems under which `whole_stems` has them, for marks.
+
+    Each word has the further forms of its token too, but only `wanted` ones: a token may have thousands.
+    """
     reader = _Reader(analysed_as(lang))
     for match in _TOKEN.finditer(text):
         token, offset = match.group(), match.start()
@@ -98,7 +102,7 @@ def whole_words(text: str, lang: str) -> Iterator[Word]:
                 yield Word(offset + one.start(1), offset + one.end(1), stems)
             continue
         normal, starts, ends = normal_form_with_places(token)
-        together = tuple(reader.together(token, normal))
+        together = dict.fromkeys(stem for stem in reader.together(token, normal) if stem in wanted)
         for piece in _words(normal):
             stems = (*reader.stems_of_piece(piece), *together)
             yield Word(offset + starts[piece.start], offset + ends[piece.end - 1], stems)
@@ -134,7 +138,7 @@ class _Reader:
                 own = [stem for piece in _words(normal) for stem in self.stems_of_piece(piece)]
             # A word that stands twice counts twice; a further form that is the same word adds nothing.
             further = dict.fromkeys(self.together(token, normal))
-            whole = (*own, *(stem for stem in further if stem not in own))
+            whole = (*own, *filterfalse(set(own).__contains__, further))
         if len(token) <= _CACHE_TOKEN_CHARS and len(whole) <= _CACHE_TOKEN_STEMS:
             if len(self.known) >= _CACHE_TOKENS:
                 self.known.clear()

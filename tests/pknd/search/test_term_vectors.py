@@ -21,7 +21,7 @@ from pknd.search.unread_documents import Unread, apply, change_of
 from pknd.store.blocks import set_complete
 from pknd.store.index.index import add_document
 from pknd.store.ingest import ingest
-from pknd.store.records import Filter
+from pknd.store.records import Filter, get_row
 from tests.pknd.search.test_local import texts
 from tests.pknd.search.test_unread_documents import WORDS, written
 from tests.pknd.store.people import NOW, Person
@@ -48,8 +48,25 @@ def test_a_vector_counts_and_finds_the_words_of_its_text(words: str) -> None:
     for text in ["", "the", *(some_text(chance) for _ in range(20))]:
         vector, tokens = term_vector(read_stems(text, "en")), text.split()
         assert vector.counts(wanted) == Counter(stem for stem in whole_stems(text, "en") if stem in wanted)
-        for beginning in (tokens, tokens[:7]):
-            assert vector.tokens_with(beginning, wanted) == set(tokens_with(beginning, "en", wanted))
+        assert vector.tokens_with(tokens, wanted) == set(tokens_with(tokens, "en", wanted))
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["\ufeff\nA puffin dives", "\ufeff\nA puffin " + "dives " * 90_000, "[puffin," + "x" * 210_000],
+    ids=["byte order mark", "long with a mark", "one long token"],
+)
+def test_a_text_whose_tokens_are_not_those_of_its_vector_has_a_passage(
+    db: sqlite3.Connection, anna: Person, text: str
+) -> None:
+    anna.join(db)
+    record, query = written(anna, 1, text, "text/plain"), parse_query("puffin", {"en"})
+    held = get_row(db, ingest(db, record, now=NOW).rowid)
+    assert held is not None and isinstance(record.body, Item)
+    add_document(db, held.rowid, record, public=True, text=text_stems(record.body, text.lstrip("\ufeff")))
+    passage = passage_of(db, held, query, statistics_of(db, query), texts({record.id: text}))
+    assert passage is not None
+    assert [passage.text[start:end] for start, end in passage.marks] == ["puffin"]
 
 
 def test_a_home_answers_the_same_before_and_after_it_has_vectors(

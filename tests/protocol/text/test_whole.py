@@ -47,7 +47,7 @@ def test_everything_that_a_sketch_has_is_in_the_whole_text(text: str, lang: str)
     assert analysed == analyse(text, lang)
     apart = {stem_hash(word) for word in TOLD_APART}
     assert set(analysed) - apart <= set(whole)
-    marked = {stem for word in whole_words(text, lang) for stem in word.stems}
+    marked = {stem for word in whole_words(text, lang, set(whole)) for stem in word.stems}
     assert marked == set(whole)
 
 
