@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
+from itertools import chain
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.cbor import BadEncoding
@@ -31,7 +34,7 @@ from pknd.store.records import get
 from pknd.store.relayed import opened
 from pknd.store.rows import select_in
 from pknd.store.sums import held_of
-from pknd.sync.signatures import Signatures
+from pknd.sync.signatures import FEWEST, Signatures
 
 _PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant"})
 
@@ -57,6 +60,9 @@ class Taken:
     fault: ChannelError | None = None
     retracted: int = 0
 
+    def refuse(self, record: Cid, reason: str) -> None:
+        self.refused.setdefault(reason, []).append(record)
+
 
 class Intake:
     """`epochs`: keys by circle tag; `near`: authors within trust; `quota`: how much is kept of an author."""
@@ -74,6 +80,7 @@ class Intake:
         self._near = near
         self._quota = quota
         self._signatures = Signatures()
+        self._decoding = threading.Lock()
 
     def close(self) -> None:
         self._signatures.close()
@@ -91,7 +98,7 @@ class Intake:
             if one.inner is None or may_bring(scope_of(one.record), one.inner):
                 checked.append(one)
             else:
-                taken.refused.setdefault("not of this circle", []).append(one.record.id)
+                taken.refuse(one.record.id, "not of this circle")
         if checked:
             await self._store(checked, taken)
         return taken
@@ -99,66 +106,17 @@ class Intake:
     def _sift(
         self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken
     ) -> list[Arrival]:
-        """One thread for both: a single new record would mostly wait for its turn."""
-        new = self._env.store.read_now(lambda db: _new(db, blocks, taken))
-        return self._check(new, wanted, taken)
-
-    def _check(
-        self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken
-    ) -> list[Arrival]:
-        epochs = self._epochs()
-        checked: list[Arrival] = []
-        unverified: list[Arrival] = []
-        for record, valid in self._verified(self._decoded(blocks, wanted, taken)):
-            try:
-                check_signatures(record, valid)
-                if not isinstance(record.body, Sealed):
-                    checked.append(Arrival(record))
-                elif (epoch := epochs.get(record.body.tag)) is not None:
-                    unverified.append(Arrival(record, open_unverified(record, epoch)))
-                else:
-                    taken.refused.setdefault(SEALED_FOR_OTHERS, []).append(record.id)
-            except InvalidKey:
-                taken.refused.setdefault("about an invalid key", []).append(record.id)
-            except (RecordError, BadEncoding, CannotOpen) as error:
-                taken.fault = _fault(error)
-        checked += self._valid_inside(unverified, taken)
+        """One thread for all steps: a single new record would mostly wait for its turn."""
+        # Large batches that decode side by side end together, and leave the other core idle until then.
+        with self._decoding if len(blocks) >= FEWEST else nullcontext():
+            new = self._env.store.read_now(lambda db: _new(db, blocks, taken))
+            arrivals = list(_decoded(new, self._epochs(), wanted, taken))
+            signed = [signatures_of(record) for one in arrivals for record in _layers(one)]
+        valid = iter(self._signatures.verify(list(chain.from_iterable(signed))))
+        verdicts = ([next(valid) for _ in some] for some in signed)
+        checked = [one for one in arrivals if _is_valid(one, [next(verdicts) for _ in _layers(one)], taken)]
         checked.sort(key=lambda one: _turn(one.record))
         return checked
-
-    def _valid_inside(self, sealed: Sequence[Arrival], taken: Taken) -> Iterator[Arrival]:
-        for arrival, (inner, valid) in zip(sealed, self._verified(one.cited for one in sealed), strict=True):
-            try:
-                check_signatures(inner, valid)
-            except RecordError as error:
-                taken.fault = _fault(error)
-                continue
-            if inner.kind == RELAYED:
-                opened(inner.block)
-            yield arrival
-
-    def _decoded(
-        self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken
-    ) -> Iterator[Record]:
-        for block in blocks:
-            try:
-                record = decode_record(block)
-            except TooNew:
-                taken.refused.setdefault("too new", []).append(dag_cbor_cid(block))
-            except (RecordError, BadEncoding) as error:
-                taken.fault = _fault(error)
-            else:
-                if wanted(record.author):
-                    yield record
-                else:
-                    taken.refused.setdefault(NOT_WANTED, []).append(record.id)
-
-    def _verified(self, records: Iterable[Record]) -> Iterator[tuple[Record, Sequence[bool]]]:
-        """Each with what became of its signatures."""
-        signed = [(record, signatures_of(record)) for record in records]
-        valid = iter(self._signatures.verify([one for _, some in signed for one in some]))
-        for record, some in signed:
-            yield record, [next(valid) for _ in some]
 
     async def _store(self, checked: Sequence[Arrival], taken: Taken) -> None:
         now, near = self._env.now(), self._near()
@@ -172,7 +130,7 @@ class Intake:
                     taken.people_changed |= one.record.kind in _PEOPLE_KINDS
                     taken.people_changed |= isinstance(one.record.body, DeviceRetraction)
                 elif outcome.status is Status.REFUSED:
-                    taken.refused.setdefault(outcome.reason, []).append(one.record.id)
+                    taken.refuse(one.record.id, outcome.reason)
                 elif outcome.status is Status.UNKNOWN_DEVICE:
                     taken.unknown.append(one.record.block)
                 elif outcome.status is Status.KNOWN:
@@ -180,7 +138,7 @@ class Intake:
                 elif outcome.status is Status.RETRACTED and outcome.by is not None:
                     if one.cited.kind in SAID_KINDS:
                         # Released programs keep a remark that was retracted, and would offer it again.
-                        taken.refused.setdefault("taken back", []).append(one.record.id)
+                        taken.refuse(one.record.id, "taken back")
                     else:
                         taken.retracted += 1
                     retraction = get(db, outcome.by)
@@ -209,6 +167,51 @@ class Intake:
         floor = floor_of(entries, quota)
         if floor is not None:
             forget_below(db, author, Floor(*floor))
+
+
+def _decoded(
+    blocks: Sequence[bytes],
+    epochs: Mapping[bytes, EpochKey],
+    wanted: Callable[[AuthorId], bool],
+    taken: Taken,
+) -> Iterator[Arrival]:
+    """Decode records, and open those whose key is here. No signature is verified yet."""
+    for block in blocks:
+        try:
+            record = decode_record(block)
+            if not wanted(record.author):
+                taken.refuse(record.id, NOT_WANTED)
+            elif isinstance(record.body, Sealed) and record.body.tag in epochs:
+                yield Arrival(record, open_unverified(record, epochs[record.body.tag]))
+            else:
+                yield Arrival(record)
+        except TooNew:
+            taken.refuse(dag_cbor_cid(block), "too new")
+        except (RecordError, BadEncoding, CannotOpen) as error:
+            taken.fault = _fault(error)
+
+
+def _layers(one: Arrival) -> tuple[Record, ...]:
+    return (one.record,) if one.inner is None else (one.record, one.inner)
+
+
+def _is_valid(one: Arrival, verdicts: Sequence[Sequence[bool]], taken: Taken) -> bool:
+    """Judge by the signatures of all `_layers`; what is wrong is noted in `taken`."""
+    try:
+        for record, valid in zip(_layers(one), verdicts, strict=True):
+            check_signatures(record, valid)
+    except RecordError as error:
+        if isinstance(error, InvalidKey) and one.inner is None:
+            taken.refuse(one.record.id, "about an invalid key")
+        else:
+            taken.fault = _fault(error)
+        return False
+    if isinstance(one.cited.body, Sealed):
+        taken.refuse(one.record.id, SEALED_FOR_OTHERS)
+        return False
+    if one.inner is not None and one.inner.kind == RELAYED:
+        opened(one.inner.block)
+    return True
 
 
 def _turn(record: Record) -> tuple[bool, bool, int]:

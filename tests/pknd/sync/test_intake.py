@@ -1,6 +1,8 @@
-"""Sealed records of one batch, whose inner signatures are verified together."""
+"""Sealed records of one batch, whose signatures are verified together."""
 
 from __future__ import annotations
+
+import pytest
 
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
@@ -9,11 +11,17 @@ from pknd.sync.intake import Intake
 from tests.pknd.store.people import Person
 
 
-async def test_a_false_signature_inside_costs_only_its_own_record(env: Environment, anna: Person) -> None:
+@pytest.mark.parametrize("where", ["inside", "outside"])
+async def test_a_false_signature_costs_only_its_own_record(
+    env: Environment, anna: Person, where: str
+) -> None:
     epoch = EpochKey(bytes(32))
     notes = [anna.note(f"Tide {number}", audience="trusted") for number in range(3)]
-    notes[1] = decode_record(notes[1].block.replace(b"Tide", b"Tire"))
+    if where == "inside":
+        notes[1] = decode_record(notes[1].block.replace(b"Tide", b"Tire"))
     sealed = [anna.sealed(note, epoch, number) for number, note in enumerate(notes)]
+    if where == "outside":
+        sealed[1] = decode_record(sealed[1].block.replace(sealed[1].signature, sealed[0].signature))
     await env.store.write(anna.join)
     intake = Intake(env, epochs=lambda: {epoch.tag: epoch}, near=frozenset, quota=lambda _author: None)
     try:
