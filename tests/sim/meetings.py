@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from hashlib import sha256
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import Meeting
 from pkn_protocol.sync.wants import PairKey
+from pkn_protocol.values import value_class
 from tests.sim.library import Library
 from tests.sim.network import Connection
 from tests.sim.people import Author
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class KnownPair(PairKey):
     """Remembers its hashes."""
 
