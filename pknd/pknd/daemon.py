@@ -225,7 +225,7 @@ class Daemon:
             network,
             self.retention,
             self.sketches,
-            catching_up=sync.is_catching_up,
+            catching_up=lambda: sync.progress().known > 0,
         )
         self.holding = Holding(env, config, people, network, fetcher, self.retention)
         self.media = Media(env.store, MediaReader())

@@ -81,7 +81,6 @@ class Sync:
         self._woken = asyncio.Event()
         self._grants_due = False
         self._interrupted = False
-        self._storing = 0
         self._refresh_due = asyncio.Event()
         self._refreshing = asyncio.Lock()
         self._intake = Intake(
@@ -155,10 +154,6 @@ class Sync:
     def progress(self) -> Progress:
         """How many of the records that were found to be lacking have come."""
         return self._node.progress()
-
-    def is_catching_up(self) -> bool:
-        """Tell whether lacking records are still to come, or many are on their way to the disk."""
-        return self.progress().known > 0 or self._storing >= m.MOST_FETCHED
 
     def progress_by_device(self) -> Mapping[DeviceId, Progress]:
         """The same for each device that is connected now."""
@@ -351,7 +346,6 @@ class Sync:
             self._answer(effect, e.RequestFailed())
 
     async def _store(self, effect: e.StoreBatch, peer: PeerConnection) -> None:
-        self._storing += len(effect.blocks)
         try:
             rule = partial(may_bring, self._people.view, peer.link.peer.author)
             taken = await self._intake.take(effect.blocks, effect.wanted.__contains__, rule)
@@ -360,8 +354,6 @@ class Sync:
             log.failure("sync.not_stored", error, records=len(effect.blocks))
             self._answer(effect, e.NotStored())
             return
-        finally:
-            self._storing -= len(effect.blocks)
         await self._note_people(taken)
         self._answer(effect, _outcome(taken))
         self._note_removals(taken.added)

@@ -196,7 +196,7 @@ class Download:
             self._fruitless = min(self._fruitless + 1, MOST_FRUITLESS)
         else:
             self._fruitless = 0
-        queue.passed_over = queue.was_asked = False
+        queue.end_round()
         self._out.put(InStep(self._out.conn))
 
     def _wait_for_devices(self, blocks: Sequence[bytes]) -> None:

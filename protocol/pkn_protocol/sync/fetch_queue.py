@@ -159,8 +159,8 @@ class FetchQueue:
 
     @property
     def progress(self) -> Progress:
-        """Nothing while nothing is lacking."""
-        return Progress() if self.idle else Progress(self._come, self._come + self._queued + self.requested)
+        """Since the last `end_round`."""
+        return Progress(self._come, self._come + self._queued + self.requested)
 
     def deadline(self) -> int | None:
         return min((one.until for one in self._under_way.values()), default=None)
@@ -175,8 +175,6 @@ class FetchQueue:
 
         Standing records come first, then the nearest authors, of each the newest first.
         """
-        if self.idle:
-            self._come = 0
         self.came = 0
         found: list[tuple[tuple[bool, int, int], _Wanted]] = []
         for row in rows:
@@ -234,12 +232,17 @@ class FetchQueue:
     def overdue(self, now: int) -> list[int]:
         return [number for number, one in self._under_way.items() if one.until <= now]
 
+    def end_round(self) -> None:
+        """All that came is stored."""
+        self._come = 0
+        self.passed_over = self.was_asked = False
+
     def end(self) -> None:
         """The connection is gone."""
         for number in list(self._under_way):
             self.failed(number)
         self._queue.clear()
-        self._queued = 0
+        self._queued = self._come = 0
 
     def _take(self, most: int, standing: bool, now: int) -> Iterator[tuple[_Wanted, ShortId | Cid]]:
         # Standing records are asked for apart: others are stored only when devices are known.

@@ -83,7 +83,7 @@ def test_requests_are_bounded_in_number_and_size_and_standing_ones_go_apart() ->
     assert fetching.next_fetch(12, NOW, 7) is None
 
 
-def test_progress_counts_what_is_known_to_be_lacking_until_all_has_come() -> None:
+def test_progress_counts_what_is_known_to_be_lacking_until_all_is_stored() -> None:
     fetching = FetchQueue(Claims())
     assert fetching.progress == Progress()
     fetching.lacking([row(1, 600, 300)], AUTHORS.get, DISTANCES)
@@ -95,6 +95,8 @@ def test_progress_counts_what_is_known_to_be_lacking_until_all_has_come() -> Non
     fetching.replied(1, 156, NOW, more=False)
     assert fetching.progress == Progress(256, 300)
     fetching.replied(2, 44, NOW, more=False)
+    assert fetching.progress == Progress(300, 300)
+    fetching.end_round()
     assert fetching.progress == Progress()
 
 
