@@ -167,7 +167,8 @@ class BatchWriter:
             if len(links) < len(survey.files[number].links):
                 done.late.append(LateLinks(number, unchanged=False))
                 survey.kept.put(number, batch.captured[number])
-            survey.items[number] = one.record.item_id
+            if number in survey.linked:
+                survey.items[number] = one.record.item_id
             made[number] = one
             if note is not None:
                 done.notes.append(FileNote(shown(path), note))

@@ -89,6 +89,8 @@ class Survey:
     unfolded: Unfolded = field(default_factory=Unfolded)
     folders: VaultFolders = field(default_factory=VaultFolders)
     kept: KeptContents = field(default_factory=KeptContents)
+    linked: set[int | Cid] = field(default_factory=set)
+    """Both ends of all links. New items of other files are not noted in `items`."""
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _taken: set[Path] = field(default_factory=set)
@@ -197,6 +199,7 @@ class Survey:
             targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
             found = dict.fromkeys(target for target in targets if target is not None and target != number)
             self.files[number].links = tuple(found)
+            self.linked.update(found, (number,))
         self._hrefs.clear()
         self._narrow()
         for one in self.files.values():
