@@ -20,6 +20,7 @@ from pknd.authoring.places import canonical
 from pknd.authoring.planning import Readers, kept_links, next_version, plan_file
 from pknd.authoring.publisher import Draft, Made, Publisher
 from pknd.authoring.returned_items import ReturnedItems
+from pknd.authoring.secret_check import check_secret
 from pknd.authoring.sources import file_now, source_of
 from pknd.authoring.stated_circles import with_circle
 from pknd.authoring.successors import replaced_by_next
@@ -31,7 +32,6 @@ from pknd.capture.language import LANGUAGE_HINT, language_tag
 from pknd.capture.markdown import capture_markdown
 from pknd.capture.tags import clean_tags
 from pknd.errors import DomainError
-from pknd.importing.file_selection import check_secret
 from pknd.store.files import BlockFiles
 from pknd.store.records import Held, get
 from pknd.store.sources import Source, SourceFile

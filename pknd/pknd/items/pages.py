@@ -25,11 +25,11 @@ from pknd.authoring.drafts import notes_on
 from pknd.authoring.merge import Merging, merged_draft, plan_merge
 from pknd.authoring.publisher import Publisher
 from pknd.authoring.references import find_item, find_version, version_before, version_numbers
+from pknd.authoring.secret_check import check_secret
 from pknd.authoring.stated_circles import with_circle
 from pknd.config.file import ConfigFile
 from pknd.environment import Environment
 from pknd.errors import DomainError
-from pknd.importing.file_selection import check_secret
 from pknd.items.history import version_of
 from pknd.items.service import Items
 from pknd.items.texts import MissingText, VersionTexts, known_text

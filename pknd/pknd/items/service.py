@@ -37,6 +37,7 @@ from pknd.authoring.publisher import Draft, Publisher
 from pknd.authoring.references import find_item, find_record
 from pknd.authoring.remarks import Remarks
 from pknd.authoring.retract import Retracting
+from pknd.authoring.secret_check import check_secret
 from pknd.authoring.sources import note_on_edit
 from pknd.authoring.successors import continued, note_on_others
 from pknd.authoring.web_pages import PageFetcher, WebPage
@@ -45,7 +46,6 @@ from pknd.config.file import ConfigFile
 from pknd.contents.fetcher import Fetcher
 from pknd.environment import Environment
 from pknd.errors import DomainError
-from pknd.importing.file_selection import check_secret
 from pknd.items.bookmarks import BookmarkList
 from pknd.items.content_reader import ContentReader
 from pknd.items.detail import detail_of
