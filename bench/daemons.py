@@ -48,8 +48,9 @@ def import_folder(node: Node, documents: Path, audience: str = "trusted") -> flo
 
 
 def cpu_seconds(node: Node) -> float:
+    """Return the CPU time of a daemon, with that of its processes that have ended."""
     times = _process(node).cpu_times()
-    return float(times.user + times.system)
+    return float(times.user + times.system + times.children_user + times.children_system)
 
 
 def resident_mib(node: Node) -> float:
