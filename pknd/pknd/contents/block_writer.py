@@ -21,11 +21,11 @@ from pknd.store.partials import PartialFile
 from pknd.store.records import get_row
 from pknd.threads import over
 
-_MOST_IN_GROUP = 8
-"""8 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
-_GATHER_S = 0.04
+_MOST_IN_GROUP = 16
+"""16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
+_GATHER_S = 0.08
 """Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
-MOST_WAITING = 20
+MOST_WAITING = 32
 """Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
 
 
