@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid, raw_cid
@@ -28,7 +28,7 @@ from pknd.store.own_pieces import Piece, length_of, read_content
 PAYLOAD_KEY_BYTES = 32
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class FileReference:
     """Reference to an own file that stays in its place; its chunks are served while it is unchanged. `pieces`
     make up the content where that is not the whole file."""

@@ -9,11 +9,12 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import lru_cache
 from pathlib import Path
 
 from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.values import value_class
 from pknd.capture.captured import Captured, ItemKind
 from pknd.capture.stated_tags import cleaned
 
@@ -22,7 +23,7 @@ _MOST_BYTES = 256 * 1024 * 1024
 """A million files of one folder fit."""
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NotedFields:
     """Fields of an item, as front matter has them; `date` in ms since 1970."""
 
@@ -35,7 +36,7 @@ class NotedFields:
     url: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class NotedFile:
     """A file that an export wrote: the id of its item, and the SHA-256 of its bytes in hexadecimal."""
 
@@ -44,7 +45,7 @@ class NotedFile:
     fields: NotedFields | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class ExportNote:
     """The note of one folder. `folders` are all folders of the export, and stand in its top folder alone."""
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
@@ -92,7 +91,7 @@ def walk(
             yield FoundFile(absolute, absolute.parent, ignored=secret, secret=secret is not None)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Reason:
     """Reason for leaving out a file or folder."""
 
@@ -100,7 +99,7 @@ class _Reason:
     secret: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class _Walk:
     """The walk through one root. Paths are texts here: it is quick work for tens of thousands of files."""
 

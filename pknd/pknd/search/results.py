@@ -25,6 +25,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
+from pkn_protocol.values import value_class
 from pknd.items.summaries import Holders, fields_of, summary_of
 from pknd.search.comments import CommentsFound, shown_comments
 from pknd.search.item_passages import passage_of
@@ -119,7 +120,7 @@ class Findings:
         ]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Shown:
     """The hits of a result, and what may have been `meant` by unknown words."""
 
@@ -127,7 +128,7 @@ class Shown:
     meant: tuple[Suggestion, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Presenter:
     """Maker of one result of a query, in a thread that reads."""
 

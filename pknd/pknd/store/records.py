@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
@@ -172,7 +171,7 @@ def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -
     ]
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Filter:
     """Which items to list; conditions are joined by AND.
 
@@ -307,7 +306,7 @@ def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -
         yield held_of_row(row)
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class StoreCounts:
     records: int
     items: int

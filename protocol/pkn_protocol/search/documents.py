@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from itertools import repeat
 
 from pkn_protocol.records.model import Item, Record
@@ -28,9 +28,10 @@ from pkn_protocol.text.sketch import (
 from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.text.whole import read_stems
+from pkn_protocol.values import value_class
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Terms:
     """The stems of a document with their frequency classes (0 to 3), its length in stems, and the stems that
     it is called by (`pkn_protocol.search.names`)."""

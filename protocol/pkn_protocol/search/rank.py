@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
@@ -13,7 +13,7 @@ from pkn_protocol.values import value_class
 DAY_MS = 86_400_000
 
 
-@dataclass(frozen=True, slots=True)
+@value_class
 class Weights:
     """By distance (a stranger has None), and how much of a score age can take away at most.
 
