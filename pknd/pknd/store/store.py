@@ -110,16 +110,17 @@ class Store:
         """Transactions that were committed since the store was opened."""
         return self._writer.commits
 
-    async def write(self, work: Work[T]) -> T:
+    async def write(self, work: Work[T], *, large: bool = False) -> T:
         """Run `work` in the writer's thread; returns its result once it is on disk.
 
-        Work that was handed over is done even if its caller is cancelled.
+        Work that was handed over is done even if its caller is cancelled. `large` work gets a transaction of
+        its own: in a savepoint each statement takes longer the more pages were changed before it.
 
         Raises:
             DiskFull: nothing was kept, and the store goes on once there is room. StoreDamaged. Whatever
                 `work` raises: its own changes were undone, others' not.
         """
-        return await self._writer.write(work)
+        return await self._writer.write(work, large=large)
 
     async def read(self, work: Work[T]) -> T:
         """Run `work` over one snapshot in a reader's thread, on a connection that cannot write."""

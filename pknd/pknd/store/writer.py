@@ -24,13 +24,18 @@ MOST_SHARING = 256
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """`alone`: runs outside any transaction, between two of them."""
+    """`alone`: runs outside any transaction, between two of them. `large`: see `Store.write`."""
 
     work: Work[Any]
     future: asyncio.Future[Any]
     alone: bool = False
+    large: bool = False
     result: Any = None
     error: BaseException | None = None
+
+    @property
+    def shares(self) -> bool:
+        return not (self.alone or self.large)
 
     def settle(self) -> None:
         if self.future.done():
@@ -76,13 +81,13 @@ class GroupWriter:
         self._thread = threading.Thread(target=self._loop, name="pkn-write", daemon=True)
         self._thread.start()
 
-    async def write(self, work: Work[T], *, alone: bool = False) -> T:
+    async def write(self, work: Work[T], *, alone: bool = False, large: bool = False) -> T:
         """Run `work` in the writer's thread; see `Store.write`."""
         await self._room.acquire()
         if self._closed:
             self._room.release()
             raise RuntimeError("the store is closed")
-        job = Job(work, asyncio.get_running_loop().create_future(), alone)
+        job = Job(work, asyncio.get_running_loop().create_future(), alone, large)
         # The place is given back when the work is done, not when its caller has lost patience.
         job.future.add_done_callback(self._finished)
         self._jobs.put(job)
@@ -117,7 +122,7 @@ class GroupWriter:
                 if first is None:
                     return
                 jobs = [first]
-            while not jobs[0].alone and len(jobs) < MOST_SHARING:
+            while jobs[0].shares and len(jobs) < MOST_SHARING:
                 try:
                     job = self._jobs.get_nowait()
                 except queue.Empty:
@@ -125,7 +130,7 @@ class GroupWriter:
                 if job is None:
                     ended = True
                     break
-                if job.alone:
+                if not job.shares:
                     following = job
                     break
                 jobs.append(job)

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.messages import MOST_FETCHED
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.circles import CannotOpen, EpochKey, open_unverified
 from pkn_protocol.records.codec import (
@@ -147,7 +148,7 @@ class Intake:
             for author in {one.record.author for one in checked}:
                 self._keep_quota(db, author)
 
-        await self._env.store.write(work)
+        await self._env.store.write(work, large=len(checked) > MOST_FETCHED)
 
     def _keep_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
         quota = self._quota(author)

@@ -154,3 +154,9 @@ async def test_readers_cannot_write_and_see_one_snapshot(store: Store) -> None:
     go_on.set()
     assert await reading == (set(), set())
     assert await store.read(keys) == {"new"}
+
+
+async def test_large_work_keeps_its_turn_and_shares_no_transaction(store: Store) -> None:
+    before = store.commits
+    writes = [store.write(lambda _: store.commits - before, large=large) for large in (False, True, False)]
+    assert await asyncio.gather(*writes) == [0, 1, 2]
