@@ -23,9 +23,10 @@ _MOST_PARTS = 4
 """Longer compounds are addresses and paths, which people type with their separators."""
 _SEPARATORS = "-_.'’‐‑"
 _SEPARATOR = re.compile(f"[{_SEPARATORS}]")
-_COMPOUND = re.compile(rf"[^\W_]+(?:[{_SEPARATORS}][^\W_]+)+")
+# These begin only where a word does. A try from each letter of a long word would take quadratic time.
+_COMPOUND = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_SEPARATORS}][^\W_]+)+")
 _GROUPED = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
-_NUMBERS = re.compile(r"\d+(?:[-.,'’]\d+)+")
+_NUMBERS = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
 _HUMPS = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
 _HUMP = re.compile("[A-Z]?[a-z]+")

@@ -36,7 +36,7 @@ _CACHE_TOKEN_CHARS = 64
 _CACHE_TOKEN_STEMS = 12
 
 _TOKEN = re.compile(r"\S+")
-_ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
+_ONE_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
 """A token of one ASCII word without a sign of a name, as most are: nothing is added to it."""
 _ASCII_WORD = re.compile("[0-9a-z]+")
 _WITH_FORMS = TOLD_APART | ALIASES.keys()
