@@ -91,3 +91,25 @@ async def test_a_friend_gets_what_they_may_see_and_what_fits_and_a_stranger_noth
         assert isinstance(reply, m.Blocks)
         assert list(map(raw_cid, reply.blocks)) == cids[1:4]
         assert await other.request(m.Get(tuple(cids)), timeout_s=30) == m.Blocks(())
+
+
+async def test_a_text_that_its_author_gives_over_http_does_not_wait_for_other_peers(tmp_path: Path) -> None:
+    other = Liar("other")
+    asked: list[Cid] = []
+
+    async def without_get(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        yield m.Unsupported("get")
+
+    async def with_nothing(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        if isinstance(message, m.Get):
+            asked.extend(message.cids)
+            yield m.Blocks(())
+
+    async with with_friend(tmp_path) as (ann, friend, link):
+        friend.party.answer, other.party.answer = without_get, with_nothing
+        await ann.daemon.people.trust(did_key(other.party.author), petname="other")
+        async with linked(other, ann.daemon):
+            payload = friend.text("high")
+            await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
+            await until("the text to come", lambda: complete(ann) == [payload.cid])
+    assert asked == []

@@ -61,10 +61,14 @@ class SmallContents:
             DiskFull.
         """
         blocks: dict[Cid, bytes] = {}
-        for by_author in (True, False):
-            for link in links:
-                cids = {one.cid for one in wanted if (one.record.author == link.peer.author) is by_author}
-                blocks |= await self._ask(link, cids - blocks.keys())
+        for link in links:
+            cids = {one.cid for one in wanted if one.record.author == link.peer.author}
+            blocks |= await self._ask(link, cids - blocks.keys())
+        # What a connected author left out mostly comes over HTTP, and must not wait for every other peer.
+        connected = {link.peer.author for link in links}
+        of_absent = {one.cid for one in wanted if one.record.author not in connected}
+        for link in links:
+            blocks |= await self._ask(link, of_absent - blocks.keys())
         payloads = {
             record.id: blocks[cid]
             for record, cid, size in wanted
