@@ -237,8 +237,15 @@ def test_a_deadline_that_passed_is_told(run: Run, ask: Ask, daemon: FakeDaemon) 
     daemon.stream("POST", "/v1/query", _result(HIT, complete=False))
     result = run("query", "drag")
     assert result.exit_code == 0
-    assert "not complete: 2 of 3 peers answered in time" in result.stderr
+    assert "not complete: 2 of 3 peers answered in time; ask again" in result.stderr
+    assert "--timeout S waits longer" in run("query", "drag", "--timeout", "0.001").stderr
     assert ask("query", "drag")["complete"] is False
+
+
+def test_a_query_has_no_key_that_an_older_daemon_would_refuse(run: Run, daemon: FakeDaemon) -> None:
+    daemon.stream("POST", "/v1/query", _result(HIT))
+    run("query", "drag")
+    assert daemon.body() == {"query": "drag"}
 
 
 def test_a_query_that_breaks_off_is_an_error(run: Run, daemon: FakeDaemon) -> None:

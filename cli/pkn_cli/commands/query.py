@@ -100,11 +100,11 @@ def query(
         each=each,
         timeout_ms=max(round(timeout * 1000), 1),
     )
-    reply = _final(app, to_json(request))
+    reply = _final(app, to_json(request, defaults=False))
     if app.json:
         app.print_json(reply)
     else:
-        _print(app, read(QueryResult, reply), local=local)
+        _print(app, read(QueryResult, reply), local=local, timeout_ms=request.timeout_ms)
 
 
 def _final(app: App, request: JsonObject) -> JsonObject:
@@ -121,7 +121,7 @@ def _final(app: App, request: JsonObject) -> JsonObject:
     raise Failure("cut-off", "pknd stopped answering", "pkn log may say why")
 
 
-def _print(app: App, result: QueryResult, *, local: bool) -> None:
+def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> None:
     remember_items(app.home, [id_of(hit) for hit in result.hits])
     for rank, hit in enumerate(result.hits, 1):
         if rank > 1:
@@ -129,7 +129,9 @@ def _print(app: App, result: QueryResult, *, local: bool) -> None:
         print_hit(rank, hit)
     asked = f"{result.peers_answered} of {result.peers_asked} peers answered"
     if not result.complete:
-        app.note(f"not complete: {asked} in time; --timeout S waits longer")
+        # The daemon gives up on slow peers before the deadline too. A later deadline changes nothing then.
+        advice = "--timeout S waits longer" if result.elapsed_ms >= timeout_ms else "ask again in a moment"
+        app.note(f"not complete: {asked} in time; {advice}")
     meant = _did_you_mean(result)
     if not result.hits:
         alone = "no peer was asked" + ("" if local else "; pkn peers shows who is near")
