@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import sqlite3
+
 import pytest
 
+from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.search.results import Findings
+from pknd.items.summaries import Holders
+from pknd.search.results import Findings, Presenter
 from pknd.store.records import Filter, Held
+from pknd.trust.view import PeopleView
 from tests.pknd.store.people import NOW, Person
 
 
@@ -37,3 +42,21 @@ def test_without_phrases_nobody_is_waited_for_whatever_answers_say(
     text: str, waited_for: bool, anna: Person
 ) -> None:
     assert findings(text, [anna], set()).unconfirmed_authors(10) == ({anna.author} if waited_for else set())
+
+
+def test_texts_are_read_only_for_the_passages_that_are_shown(
+    db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
+) -> None:
+    found, read = findings("wing", [anna, bruno, chiara], set()), []
+
+    def text_of(_db: sqlite3.Connection, held: Held) -> str:
+        read.append(held.record.author)
+        return "A wing lifts."
+
+    found.text_of = text_of
+    request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
+    shown = Presenter(request, found, view, Holders("", {}), {}).shown(
+        db, found.groups(view, request), final=True
+    )
+    assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
+    assert read == [anna.author, bruno.author]
