@@ -43,7 +43,7 @@ class Dialled:
 
 
 class _WebSocket(aiohttp.ClientWebSocketResponse):
-    """Keeps the time that the listener's answer names."""
+    """Keeps the listener's answer, which holds the connection, and the time that it names."""
 
     def __init__(
         self,
@@ -55,6 +55,7 @@ class _WebSocket(aiohttp.ClientWebSocketResponse):
         **named: Any,
     ) -> None:
         super().__init__(reader, writer, protocol, response, *more, **named)
+        self.response = response
         self.time_ms = _time_ms(response.headers.get("Date", ""))
 
 
@@ -262,10 +263,10 @@ def _abort(websocket: aiohttp.ClientWebSocketResponse) -> None:
     """Drop the connection: what waits to be sent is given up. The library has no word for it."""
     connection: socket.socket | None = websocket.get_extra_info("socket")
     if connection is not None:
-        try:
+        with contextlib.suppress(OSError):
             connection.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            return
+    if isinstance(websocket, _WebSocket):
+        websocket.response.close()
 
 
 async def _no_redirect(
