@@ -29,7 +29,7 @@ _FIRST_SECONDS = 1.0
 """There are no pauses in the first second, which is enough for most homes."""
 
 
-class _Closing(Exception):
+class Closing(Exception):
     """The store is being closed."""
 
 
@@ -92,7 +92,7 @@ class Maintenance:
 
     def _go_on(self) -> None:
         if self._closing.is_set():
-            raise _Closing("the store is closed")
+            raise Closing("the store is closed")
 
     def _make(self, replace_all: bool) -> Path:
         self._go_on()

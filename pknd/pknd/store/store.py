@@ -24,7 +24,7 @@ from pknd.store.erasure import IDLE_SECONDS, Eraser
 from pknd.store.errors import translated
 from pknd.store.files import BlockFiles
 from pknd.store.index import index
-from pknd.store.maintenance import Maintenance
+from pknd.store.maintenance import Closing, Maintenance
 from pknd.store.page_file import PageFile
 from pknd.store.readers import ReaderPool
 from pknd.store.row_feed import RowFeed
@@ -256,5 +256,5 @@ class Store:
 
 def _log_failure(made: Future[Path]) -> None:
     error = made.exception()
-    if error is not None:
+    if error is not None and not isinstance(error, Closing):
         log.event("store.backup_failed", LogLevel.WARNING, error=str(error))
