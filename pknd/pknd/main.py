@@ -8,6 +8,7 @@ import contextlib
 import gc
 import json
 import os
+import resource
 import signal
 import sys
 import threading
@@ -34,6 +35,8 @@ from pknd.threads import share_one_heap
 # be cancelled, and a thread that hangs be left behind.
 CANCEL_AFTER_SECONDS = 2.0
 EXIT_AFTER_SECONDS = 5.0
+_OPEN_FILES = 4096
+"""Each download keeps some dozen files open, and macOS allows a process only 256 unless it asks."""
 _PRIVATE_UMASK = 0o077
 # EX_TEMPFAIL of sysexits.h: who started us at the same moment as somebody else can wait for the other one.
 HOME_IN_USE = 75
@@ -54,6 +57,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     given = _parser().parse_args(arguments)
     os.umask(_PRIVATE_UMASK)
     share_one_heap()
+    _allow_open_files()
     try:
         # Before there is a home: wrong words change nothing.
         seed = _read_words() if given.recover or given.new_key else None
@@ -118,6 +122,14 @@ def _join(home: Home, invitation: Invitation) -> None:
     from pknd.devices.joining import DeviceJoin
 
     asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
+
+
+def _allow_open_files() -> None:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if 0 <= soft < _OPEN_FILES:
+        wanted = _OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, _OPEN_FILES)
+        with contextlib.suppress(OSError, ValueError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 def load_daemon() -> Run:
