@@ -119,7 +119,9 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Nod
         marker = anna.publish("# For all\nmarker", "--to", "public")
         wait_for("the public item to come", lambda: chiara.titles("marker") != [])
         assert chiara.files_with(b"quarry") == chiara.files_with(b"apiary") == []
-        before = bruno.pkn("status")["records"]
+        wait_for("the public item to come to both", lambda: bruno.titles("marker", "--local") != [])
+        remarks = "SELECT id FROM record WHERE kind IN ('comment', 'rating', 'share') ORDER BY id"
+        before = bruno.asked_of_disk(remarks)
         with pytest.raises(CommandFailed, match="sealed for its author's readers"):
             bruno.pkn("share", item)
         for words, why in (
@@ -134,7 +136,7 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Nod
         wait_for("the retraction to come", lambda: bruno.titles("marker") == [])
         with pytest.raises(CommandFailed, match="was retracted"):
             bruno.pkn("comment", marker, "Too late")
-        assert before <= bruno.pkn("status")["records"] <= before + 1
+        assert bruno.asked_of_disk(remarks) == before
 
 
 def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: tuple[Node, Node, Node]) -> None:
@@ -154,7 +156,8 @@ def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: tuple[N
         [line] = bruno.pkn("news")["lines"]
         assert (line["reason"], line["item"]["title"]) == ("published", "Lichens")
         assert (line["shared"]["author"], line["shared"]["note"]) == (anna.id, "Look closely")
-        assert "grow slowly" in bruno.pkn("show", item)["text"]
+        # Anna, who alone can give it, fetches it a moment after the summary.
+        wait_for("the text", lambda: "grow slowly" in (bruno.pkn("show", item)["text"] or ""))
 
         bruno.stop()
         chiara.pkn("retract", item, "--yes")

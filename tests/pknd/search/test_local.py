@@ -272,6 +272,7 @@ def test_the_best_few_of_many_ages_and_authors_are_the_first_of_all(
     db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
 ) -> None:
     chance = random.Random(1)
+    db.execute("BEGIN")
     for number in range(300):
         item = written(
             anna, f"Note {number}", "drag " * chance.randrange(2, 6) + "air " * chance.randrange(9)
