@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import subprocess
@@ -10,12 +11,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.harness import Node, running
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 NEWEST_MINOR = 20
 
 
 def _pythons() -> list[str]:
-    """One Python of each supported version on this machine, those of pyenv included."""
+    """One Python of each supported version on this machine, those of pyenv included, and the system's own."""
     pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv")) / "versions"
     found = {sys.version_info[:2]: sys.executable}
     for minor in range(11, NEWEST_MINOR):
@@ -24,7 +27,10 @@ def _pythons() -> list[str]:
             # A shim of pyenv may stand for a version that is switched off.
             if subprocess.run([path, "-c", ""], capture_output=True).returncode == 0:
                 found.setdefault((3, minor), path)
-    return list(found.values())
+    # Mostly an earlier release of its version, with faults that later ones have mended.
+    system, check = "/usr/bin/python3", "import sys; sys.exit(sys.version_info < (3, 11))"
+    is_supported = shutil.which(system) and subprocess.run([system, "-c", check]).returncode == 0
+    return [*found.values(), *([system] if is_supported else [])]
 
 
 @pytest.fixture(scope="module")
@@ -69,5 +75,13 @@ def test_an_installation_needs_no_compiler(python: str, wheel: Path, tmp_path: P
     try:
         pkn("publish", "-", text="Wheels alone carry this note.\n")
         assert "Wheels alone" in pkn("query", "carry", "--local")
+        page = tmp_path / "saved.html"
+        page.write_text("<title>Spokes</title><p>They hold the rim.")
+        pkn("publish", str(page))
+        assert [hit["title"] for hit in json.loads(pkn("query", "rim", "--json"))["hits"]] == ["Spokes"]
+        bruno = Node("Bruno", tmp_path)
+        with running(bruno):
+            bruno.pkn("connect", json.loads(pkn("status", "--json"))["listen"][0])
+            assert bruno.pkn("status")["peers_online"] == 1
     finally:
         pkn("down")

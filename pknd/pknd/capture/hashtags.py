@@ -12,7 +12,7 @@ _IN_TAG = (
     r"[^\s!-,.:-@\[-^`{-~\x7f-\xa1\xa7\xab\xb6\xb7\xbb\xbf\u2000-\u200b\u200e-\u206f"
     r"\u3000-\u303f\uff01-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65]"
 )
-_TAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?:{_IN_TAG}|\.(?=[a-z]))++))")
+_TAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_IN_TAG}|\.(?=[a-z]))++))")
 # Quick first look: the search for a plain first character is fast.
 _ANY = re.compile(r"#(?<!\S#)[^\s#]")
 _COMMENT = re.compile(r"<!--.*?(?:-->|\Z)|%%.*?%%|<style\b.*?(?:</style>|\Z)", re.DOTALL)

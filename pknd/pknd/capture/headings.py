@@ -7,7 +7,7 @@ import re
 # A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules.
 # Behind properties of Logseq a heading is a section: its pages are called by their file.
 _LINE_BEFORE = re.compile(
-    r"""(?:
+    r"""(?>
       <!--.*?-->|%%.*?%%
     | \[!\[[^\]\n]*\]\([^)\n]*\)\]\([^)\n]*\)
     | !?\[\[[^\]\n]*\]\]|!?\[[^\]\n]*\]\([^)\n]*\)

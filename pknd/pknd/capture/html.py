@@ -15,17 +15,17 @@ from html import unescape
 # Title and first lines stand near the beginning.
 _READ_CHARS = 256 * 1024
 # The rest of a start tag; a ">" within a quoted value does not end it.
-_ATTRIBUTES = r"""(?:[^>=]++|=\s*+(?:"[^"]*+(?:"|\Z)|'[^']*+(?:'|\Z)|(?!["'])))*+(?:>|\Z)"""
+_ATTRIBUTES = r"""(?>[^>=]++|=\s*+(?:"[^"]*+(?:"|\Z)|'[^']*+(?:'|\Z)|(?!["'])))*+(?:>|\Z)"""
 _UNSEEN = re.compile(
     # Comments, then elements that no reader sees. `annotation` is the source of a formula.
     r"<!--(?:>|->|.*?(?:--!?>|\Z))"
     r"|<(script|style|template|noscript|iframe|noframes|noembed|annotation)(?=[\s/>])"
     + _ATTRIBUTES
-    + r"(?:(?<=/>)|[^<]*+(?:<(?!/\1[\s/>])[^<]*+)*+(?:</[^>]*+>|\Z))",
+    + r"(?:(?<=/>)|[^<]*+(?><(?!/\1[\s/>])[^<]*+)*+(?:</[^>]*+>|\Z))",
     re.IGNORECASE | re.DOTALL,
 )
 _TITLE = re.compile(
-    r"<title(?=[\s/>])" + _ATTRIBUTES + r"(?:(?<=/>)|([^<]*+(?:<(?!/title[\s/>])[^<]*+)*+)(?:</[^>]*+>|\Z))",
+    r"<title(?=[\s/>])" + _ATTRIBUTES + r"(?:(?<=/>)|([^<]*+(?><(?!/title[\s/>])[^<]*+)*+)(?:</[^>]*+>|\Z))",
     re.IGNORECASE,
 )
 # Tags of elements within a line: they part no words.

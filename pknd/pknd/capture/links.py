@@ -20,7 +20,7 @@ _MOST_CHARS = 1000
 # The target of [shown](target "title"): brackets in it are paired.
 _INLINE = re.compile(
     rf"\]\(\s*+(?:<([^<>\n]{{1,{_MOST_CHARS}}}+)>"
-    rf"|((?:[^()\\\n]|\\.|\((?:[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)\))"
+    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)\))"
 )
 # What may stand behind a target: a title, or the size of a picture.
 _TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")

@@ -17,7 +17,7 @@ _PROPERTY = re.compile(
 )
 _PAIR = re.compile(r"([^\W\d][\w.-]*(?: [\w-]+){0,2}):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
 # Blank lines, the title, and lines like a fence are passed over.
-_BEFORE = re.compile(r"(?:[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
+_BEFORE = re.compile(r"(?>[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
 # A paragraph is one of fields if it has one of these; others, such as `Note:`, stand in prose.
 _KNOWN = frozenset(
     {"title", "date", "created", "createdtime", "creationdate", "tags", "tag", "keywords", "category"}

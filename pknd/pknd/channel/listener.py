@@ -186,7 +186,8 @@ class Listener:
                 guest.settle()
         if transport is None:
             return
-        guest.transport = transport
+        # Early releases of Python 3.11 cannot abort a TLS transport that was closed twice.
+        guest.transport = raw
         self._guests[handler] = guest
         handler.connection_made(transport)
         loop.call_at(guest.deadline, self._late, guest)
@@ -264,7 +265,9 @@ class _Doorway(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         accepted = cast(asyncio.Transport, transport)
-        accepted.pause_reading()
+        # Early releases of Python 3.11, as in Debian 12, begin to read in spite of a pause at this point.
+        # The next turn of the loop still comes before the first read.
+        asyncio.get_running_loop().call_soon(accepted.pause_reading)
         self._listener.arrived(accepted, self._route)
 
 
