@@ -78,7 +78,7 @@ class Importing(threading.Thread):
                 self.began.set()
                 body = {"paths": [str(folder)], "audience": "public"}
                 events = [*self._control.stream("POST", "/v1/import", body=body)]
-                if events[-1].get("summary", {}).get("imported") == FILES_AN_IMPORT:
+                if events and events[-1].get("summary", {}).get("imported") == FILES_AN_IMPORT:
                     self._published.titles.update(titles)
                 number += 1
         self.began.set()
