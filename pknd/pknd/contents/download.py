@@ -117,7 +117,7 @@ class ContentDownload:
                     fetching.task.cancel()
                 for asking in self._asking:
                     asking.cancel()
-        except* Exception as group:
+        except ExceptionGroup as group:
             raise _first(group) from None
         finally:
             await self._writer.close()
