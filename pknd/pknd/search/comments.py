@@ -92,7 +92,7 @@ def with_commented(
         known = by_id.get(held.record.id)
         if known is not None:
             if known.rank.text < best.score:
-                by_id[held.record.id] = replace(known, rank=replace(known.rank, text=best.score))
+                by_id[held.record.id] = replace(known, rank=known.rank.with_text(best.score))
         elif not _is_excluded(db, index, held, query, text_of):
             hit = LocalHit(held, best.score, None, True, Rank(best.score, 1.0, 1.0, 1.0))
             rank = rank_of(

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 
-from pkn_protocol.text.sketch import Sketch
-from pkn_protocol.text.term_vector import TermVector, term_vector, whole_sketch
+from pkn_protocol.text.sketch import Sketch, sketch_of_counts
+from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.whole import BothStems, TextStems
 from pkn_protocol.values import value_class
 
@@ -22,7 +23,7 @@ class IndexedText(Sketch):
 
 def stems_for_index(stems: TextStems, words: Collection[str], title: BothStems | None = None) -> IndexedText:
     """Count the stems of `whole_stems`. Those of analysis 1 say how long the text is."""
-    sketch = whole_sketch(stems.whole, len(stems.analysed))
+    sketch = sketch_of_counts(Counter(stems.whole).items(), len(stems.analysed))
     return IndexedText(
         sketch.analyser, sketch.length, sketch.classes, term_vector(stems), "\n".join(words), title
     )

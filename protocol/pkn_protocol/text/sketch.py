@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from pkn_protocol.text.analysis import ANALYSER, STEM_BITS, analyse
 from pkn_protocol.values import value_class
@@ -62,9 +62,13 @@ def sketch_of(stems: Sequence[int]) -> Sketch:
     Of more than 1,024 distinct stems it keeps the first 32 and of the others the most frequent ones, ties by
     first occurrence: this needs no knowledge of other texts, so that every reader can check it.
     """
-    kept = sorted(_most_telling(Counter(stems)))
-    classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in kept}
-    return Sketch(ANALYSER, length_of_code(length_code(len(stems))), classes)
+    return sketch_of_counts(sorted(_most_telling(Counter(stems))), len(stems))
+
+
+def sketch_of_counts(counts: Iterable[tuple[int, int]], length: int) -> Sketch:
+    """Class any number of stems, given with their counts; `length` is by analysis 1."""
+    classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in counts}
+    return Sketch(ANALYSER, length_of_code(length_code(length)), classes)
 
 
 def encode_sketch(sketch: Sketch) -> bytes:

@@ -9,14 +9,14 @@ from __future__ import annotations
 import struct
 from collections import Counter
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.text.analysis import ANALYSER, STEM_BITS
-from pkn_protocol.text.sketch import CLASS_OF_COUNT, Sketch, length_code, length_of_code
+from pkn_protocol.number_sets import are_among
+from pkn_protocol.text.analysis import STEM_BITS
+from pkn_protocol.text.sketch import Sketch, sketch_of_counts
 from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
@@ -41,7 +41,7 @@ class TermVector(NamedTuple):
 
     def sketch(self) -> Sketch:
         """Class all stems by their counts, however many they are."""
-        return whole_sketch(self._stems().tolist(), self.length)
+        return sketch_of_counts(Counter(self._stems().tolist()).items(), self.length)
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Pick those of the text's `tokens` that have a wanted stem."""
@@ -69,26 +69,13 @@ def term_vector(text: TextStems) -> TermVector:
     return TermVector(len(text.analysed), len(text.sizes), bytes(stems), sizes)
 
 
-def whole_sketch(stems: Sequence[int], length: int) -> Sketch:
-    """Make a sketch of any size; `length` is by analysis 1."""
-    classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in Counter(stems).items()}
-    return Sketch(ANALYSER, length_of_code(length_code(length)), classes)
-
-
 def _words(numbers: Sequence[int]) -> bytes:
     return struct.pack(f"<{len(numbers)}I", *numbers)
 
 
 def _are_wanted(stems: NDArray[np.uint32], wanted: frozenset[int]) -> NDArray[np.bool_]:
-    ordered = _ordered(wanted)
-    found: NDArray[np.bool_]
-    if len(ordered) <= _FEW_STEMS:
-        found = np.logical_or.reduce(stems == ordered[:, None])
-    else:
-        found = ordered.take(ordered.searchsorted(stems), mode="clip") == stems
+    numbers = np.fromiter(wanted, np.uint32, len(wanted))
+    if len(numbers) > _FEW_STEMS:
+        return are_among(stems, numbers)
+    found: NDArray[np.bool_] = np.logical_or.reduce(stems == numbers[:, None])
     return found
-
-
-@lru_cache(maxsize=4)
-def _ordered(wanted: frozenset[int]) -> NDArray[np.uint32]:
-    return np.array(sorted(wanted), np.uint32)
