@@ -12,11 +12,11 @@ from bench.report import Figure
 from pkn_cli.client import path_of
 from pkn_protocol.records.ids import Cid, parse_cid
 from pkn_protocol.records.model import Comment, Rating, Vouch
-from pknd.store.database import open_database
-from pknd.store.ingest import ingest
-from pknd.store.people import set_opinion
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.social.people import set_opinion
 from tests.e2e.harness import Node
-from tests.pknd.store.people import NOW, Person
+from tests.pknd.storage.store.people import NOW, Person
 
 COMMENTS, RATINGS = 100, 1000
 LIMIT = 1.5

@@ -23,10 +23,10 @@ from pkn_protocol.search.query import Query, parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.search.local import search, statistics_of, told_statistics
-from pknd.store.database import open_database
-from pknd.store.ingest import Status, ingest
-from pknd.store.records import Filter
+from pknd.library.search.local import search, statistics_of, told_statistics
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import Filter
 
 NOW = 1_790_000_000_000
 TOP = 10

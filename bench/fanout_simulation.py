@@ -6,10 +6,10 @@ lies: of those every third does not answer, every third answers with whatever re
 notes whose sketches claim what their texts do not say (`bench.fanout_world`), which all of them publish.
 Everybody who holds such a note has fetched its text. It is reported too what is found where half of the liars
 never serve theirs: then only those who are connected to the liar have been told that there is no text, and
-believe its notes less (`pknd.contents.withheld_texts`).
+believe its notes less (`pknd.network.contents.withheld_texts`).
 Whoever asks does so with the daemon's own machine (`FanOut`), statistics and scores; time is what the machine
 is told. Once with many connections, which the budget of a query is spent on, and once with as few as a daemon
-keeps: then those who are asked pass it on within the budget that came with it (`pknd.search.forwarding`).
+keeps: then those who are asked pass it on within the budget that came with it (`search.forwarding`).
 """
 
 from __future__ import annotations
@@ -147,7 +147,7 @@ class _Asking:
         return max(slowest, patience) if silent else slowest, heard
 
     def _answer(self, peer: int, most_bytes: int) -> list[Cid] | None:
-        # As `pknd.search.responder` bounds what it sends: hits with passages, as many as the budget pays for.
+        # As `search.responder` bounds what it sends: hits with passages, as many as the budget pays for.
         world, most = self.world, min(TOP, max(0, most_bytes - 64) // (64 + len(_PASSAGE) + 8))
         if peer not in world.lying:
             return self._best_held(peer, most)
@@ -158,7 +158,7 @@ class _Asking:
         return best_of(self.ranked, set(world.spam[peer]), most)
 
     def _best_held(self, peer: int, most: int) -> list[Cid]:
-        # As `pknd.search.local.search` puts what was asked for in vain where half its score would.
+        # As `pknd.library.search.local.search` puts what was asked for in vain where half its score would.
         world = self.world
         behind = world.in_vain[peer] & self.scores.keys()
         best = best_of(self.ranked, world.holds[peer], most + len(behind))

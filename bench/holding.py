@@ -26,12 +26,12 @@ from pkn_protocol.records.model import Device, Item
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.environment import Environment
-from pknd.keys.secrets import open_keys
-from pknd.people.founding_records import founding_records
-from pknd.store.batch import Arrival, ingest_many
-from pknd.store.people import set_opinion
-from pknd.store.store import Store
+from pknd.social.people.founding_records import founding_records
+from pknd.storage.environment import Environment
+from pknd.storage.keys.secrets import open_keys
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.social.people import set_opinion
+from pknd.storage.store.store import Store
 from tests.e2e.harness import Node
 
 PEOPLE = 100

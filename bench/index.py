@@ -23,12 +23,12 @@ import tantivy
 from bench.report import Figure
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.text.sketch import length_code, length_of_code
-from pknd.search.local import statistics_of
-from pknd.store.database import open_database, open_reader
-from pknd.store.index import index, runs
-from pknd.store.index.index import IndexReader, add_terms
-from pknd.store.index.postings import IndexedTerms
-from pknd.store.index.scores import Matches
+from pknd.library.search.local import statistics_of
+from pknd.storage.store.engine.database import open_database, open_reader
+from pknd.storage.store.index import index, runs
+from pknd.storage.store.index.index import IndexReader, add_terms
+from pknd.storage.store.index.postings import IndexedTerms
+from pknd.storage.store.index.scores import Matches
 
 DOCUMENTS = 100_000
 MANY = 1_000_000

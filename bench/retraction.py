@@ -22,11 +22,11 @@ import psutil
 
 from bench.report import Figure
 from pkn_protocol.records.ids import raw_cid
-from pknd.store.blocks import IN_ROW_BYTES, put_blocks
-from pknd.store.ingest import ingest
-from pknd.store.records import counts
-from pknd.store.store import Store
-from tests.pknd.store.people import NOW, Person
+from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.store import Store
+from tests.pknd.storage.store.people import NOW, Person
 
 MEGABYTES = (100, 1000)
 MOST_MEMORY = 64.0

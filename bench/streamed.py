@@ -15,7 +15,7 @@ import aiohttp
 from aiohttp import web
 
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.channel.tls import client_context, make_certificate, server_context
+from pknd.network.channel.tls import client_context, make_certificate, server_context
 
 WRITE_BYTES = 256 * 1024
 

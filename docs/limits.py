@@ -16,8 +16,8 @@ from pkn_protocol.records import payload
 from pkn_protocol.records.cbor import LARGEST_INTEGER, MOST_LEVELS
 from pkn_protocol.search import budget
 from pkn_protocol.sync import agreement, arrivals, comparisons, negotiation, wants
-from pknd.channel.fetching import BYTES_A_RECORD
-from pknd.channel.limits import Limits
+from pknd.network.channel.fetching import BYTES_A_RECORD
+from pknd.network.channel.limits import Limits
 
 _LINK = Limits()
 _GOSSIP = BroadcastLimits()

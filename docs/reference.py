@@ -39,7 +39,7 @@ from pkn_protocol.control import (
     summaries,
     work,
 )
-from pknd.config.settings import SETTINGS
+from pknd.storage.config.settings import SETTINGS
 
 FOLDER = Path(__file__).resolve().parent
 _MODULES = (

@@ -19,7 +19,7 @@ def settings_offline(app: App, act: str, *words: str) -> JsonObject:
     Raises:
         Failure: it refused, with the same message as a daemon.
     """
-    return _asked(app, "pknd.config", act, *words, about="the settings", seconds=_SECONDS)
+    return _asked(app, "pknd.storage.config", act, *words, about="the settings", seconds=_SECONDS)
 
 
 def repair_offline(app: App, act: str) -> JsonObject:
@@ -28,7 +28,7 @@ def repair_offline(app: App, act: str) -> JsonObject:
     Raises:
         Failure: it failed; the database has not changed.
     """
-    return _asked(app, "pknd.repair", act, about="the database", seconds=None)
+    return _asked(app, "pknd.storage.repair", act, about="the database", seconds=None)
 
 
 def _asked(app: App, module: str, *words: str, about: str, seconds: float | None) -> JsonObject:

@@ -113,7 +113,7 @@ def _replace(path: Path, pieces: Iterable[bytes], mode: int | None) -> None:
 
 
 def _sync(descriptor: int) -> None:
-    """Wait until an open file or folder is on disk, as `pknd.disk` does for the daemon."""
+    """Wait until an open file or folder is on disk, as `pknd.base.disk` does for the daemon."""
     if _FULL_SYNC is not None:
         # Network and FAT volumes do not know the command; fsync is the best that they offer.
         with suppress(OSError):

@@ -15,12 +15,12 @@ from pkn_cli.output.progress import StatusLine
 
 
 def run_backup(app: App, act: str, options: Sequence[str] = (), *, secret: str = "") -> JsonObject:
-    """Run one act of `pknd.backup` with a status line, and return its result.
+    """Run one act of `pknd.storage.backup` with a status line, and return its result.
 
     Raises:
         Failure: it refused, or failed.
     """
-    line = [sys.executable, "-P", "-m", "pknd.backup", act, "--home", str(app.home), *options]
+    line = [sys.executable, "-P", "-m", "pknd.storage.backup", act, "--home", str(app.home), *options]
     with (
         StatusLine("reading", enabled=not app.json) as shown,
         subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program,

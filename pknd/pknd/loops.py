@@ -9,21 +9,21 @@ from collections.abc import Awaitable, Callable
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.values import value_class
-from pknd import log
-from pknd.channel.network import Network
-from pknd.config.file import ConfigFile
-from pknd.environment import Environment
-from pknd.errors import DomainError
-from pknd.invitations.joining import Joining
-from pknd.peers.dialer import Dialer
-from pknd.peers.known_devices import NeighbourCandidates
-from pknd.peers.mdns import LocalDiscovery, interface_addresses
-from pknd.peers.network_watch import NetworkWatch
-from pknd.people.recovery import Recovery
-from pknd.people.service import People
-from pknd.port_mapping.mapper import PortMapper
-from pknd.reach.service import Reach
-from pknd.retention import Retention
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.network.channel.network import Network
+from pknd.network.invitations.joining import Joining
+from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
+from pknd.network.peers.network_watch import NetworkWatch
+from pknd.network.port_mapping.mapper import PortMapper
+from pknd.network.reach.service import Reach
+from pknd.network.retention import Retention
+from pknd.social.people.recovery import Recovery
+from pknd.social.people.service import People
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
 
 PAUSE_SECONDS = 5.0
 """Pause before a failed loop starts again: a full disk stays full for a while."""

@@ -18,18 +18,18 @@ from importlib.metadata import version
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
-from pknd import log
-from pknd.advice import in_words
-from pknd.backup.placement import finish_placing
-from pknd.config.file import ConfigFile
-from pknd.config.settings import SETTINGS
-from pknd.errors import DomainError
-from pknd.home import Home, home_folder, open_home
-from pknd.http_client.authorities import authorities_unread
-from pknd.log import LogFormat
-from pknd.store.errors import HomeInUse
-from pknd.store.lock import HomeLock
-from pknd.threads import share_one_heap
+from pknd.base import log
+from pknd.base.advice import in_words
+from pknd.base.errors import DomainError
+from pknd.base.log import LogFormat
+from pknd.base.threads import share_one_heap
+from pknd.formats.http_client.authorities import authorities_unread
+from pknd.storage.backup.placement import finish_placing
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import SETTINGS
+from pknd.storage.home import Home, home_folder, open_home
+from pknd.storage.store.engine.lock import HomeLock
+from pknd.storage.store.errors import HomeInUse
 
 # A daemon in health ends far sooner. What was acknowledged is on disk in any case, so a part that hangs may
 # be cancelled, and a thread that hangs be left behind.
@@ -98,14 +98,14 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
 
 def _read_words() -> bytes:
     """Read the author's secret from 24 words on standard input. Raises WrongWords."""
-    from pknd.keys.words import seed_of_words
+    from pknd.storage.keys.words import seed_of_words
 
     return seed_of_words(sys.stdin.read(_MOST_INPUT))
 
 
 def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
-    from pknd.keys.secrets import recover_keys
-    from pknd.store.database import owner_of
+    from pknd.storage.keys.secrets import recover_keys
+    from pknd.storage.store.engine.database import owner_of
 
     in_use = home.database.exists()
     owner = owner_of(home.database) if in_use else None
@@ -113,13 +113,13 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
 
 
 def _read_invitation() -> Invitation:
-    from pknd.devices.joining import device_invitation
+    from pknd.network.devices.joining import device_invitation
 
     return device_invitation(sys.stdin.read(_MOST_INPUT), now=time.time_ns() // 1_000_000)
 
 
 def _join(home: Home, invitation: Invitation) -> None:
-    from pknd.devices.joining import DeviceJoin
+    from pknd.network.devices.joining import DeviceJoin
 
     asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
 

@@ -12,27 +12,27 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
-from pknd.channel.link import Link, LinkEnd
-from pknd.contents.block_provider import BlockProvider
-from pknd.contents.fetcher import Fetcher
-from pknd.devices.exchange import StateExchange
-from pknd.environment import Environment
-from pknd.invitations.admission import Host
-from pknd.invitations.joining import ANSWER_SECONDS, Joining
+from pknd.library.search.responder import Responder
+from pknd.library.search.shared_items import SharedItems
 from pknd.loops import LateWrites
-from pknd.peers.clocks import Clocks
-from pknd.peers.conduct import Conduct
-from pknd.peers.dial_outcome import is_refusal
-from pknd.peers.dialer import Dialer
-from pknd.peers.known_devices import NeighbourCandidates
-from pknd.peers.service import PeerDirectory
-from pknd.people.service import People
-from pknd.reach.holding import Holding
-from pknd.reach.service import Reach
-from pknd.search.responder import Responder
-from pknd.search.shared_items import SharedItems
-from pknd.store.people import device_block
-from pknd.sync.service import REMOVED_BY_OWNER, Sync
+from pknd.network.channel.link import Link, LinkEnd
+from pknd.network.contents.block_provider import BlockProvider
+from pknd.network.contents.fetcher import Fetcher
+from pknd.network.devices.exchange import StateExchange
+from pknd.network.invitations.admission import Host
+from pknd.network.invitations.joining import ANSWER_SECONDS, Joining
+from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.conduct import Conduct
+from pknd.network.peers.dial_outcome import is_refusal
+from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.service import PeerDirectory
+from pknd.network.reach.holding import Holding
+from pknd.network.reach.service import Reach
+from pknd.network.sync.service import REMOVED_BY_OWNER, Sync
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.people import device_block
 
 
 @value_class

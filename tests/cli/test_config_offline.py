@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from pkn_cli import offline
-from pknd.config.settings import read_file
-from pknd.store.lock import HomeLock
+from pknd.storage.config.settings import read_file
+from pknd.storage.store.engine.lock import HomeLock
 from tests.cli.conftest import Run
 
 

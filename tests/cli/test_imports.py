@@ -13,7 +13,7 @@ import pytest
 from pkn_cli.home import home_folder
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.query import QueryResult
-from pknd.home import home_folder as daemons_home
+from pknd.storage.home import home_folder as daemons_home
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import HIT
 

@@ -19,7 +19,9 @@ def test_the_generated_parts_of_the_pages_are_up_to_date() -> None:
 
 def test_every_route_is_documented() -> None:
     page = (DOCS / "control-api.md").read_text("utf-8")
-    source = "".join(path.read_text("utf-8") for path in (DOCS.parent / "pknd/pknd/control").glob("*.py"))
+    source = "".join(
+        path.read_text("utf-8") for path in (DOCS.parent / "pknd/pknd/faces/control").glob("*.py")
+    )
     routes = re.findall(r'web\.(get|post|put|delete)\("(/v1/[^"]*)"', source)
     assert len(routes) > 25
     for method, path in routes:

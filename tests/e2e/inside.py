@@ -10,13 +10,13 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from pknd.config.file import ConfigFile
 from pknd.daemon import Daemon
-from pknd.environment import Environment
-from pknd.home import open_home
-from pknd.keys.secrets import open_keys
-from pknd.store.database import ALWAYS_CHECKED_BYTES
-from pknd.store.store import Store
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.home import open_home
+from pknd.storage.keys.secrets import open_keys
+from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES
+from pknd.storage.store.store import Store
 
 T = TypeVar("T")
 

@@ -12,8 +12,8 @@ from pkn_protocol.records.model import Body, Item, Payload, Record
 from pkn_protocol.sync.wants import PairKey
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.channel.link import Link
-from tests.pknd.channel.party import Party, key_of
+from pknd.network.channel.link import Link
+from tests.pknd.network.channel.party import Party, key_of
 
 
 class Liar:

@@ -10,9 +10,9 @@ import sys
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import DeviceId, parse_did_key
-from pknd.config.settings import DEFAULT_PORT, Listen
+from pknd.storage.config.settings import DEFAULT_PORT, Listen
 from tests.e2e.inside import until
-from tests.pknd.channel.party import Party
+from tests.pknd.network.channel.party import Party
 
 NAME = "liar"
 FALSE_PORT = 9999

@@ -7,10 +7,10 @@ import os
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
-from pknd.devices.joining import DeviceJoin, device_invitation
-from pknd.home import open_home
-from pknd.store import people
-from pknd.store.own_settings import setting_blocks
+from pknd.network.devices.joining import DeviceJoin, device_invitation
+from pknd.storage.home import open_home
+from pknd.storage.store.social import people
+from pknd.storage.store.social.own_settings import setting_blocks
 from tests.e2e.inside import Inside, until
 from tests.e2e.test_not_for_others import dial, titles
 

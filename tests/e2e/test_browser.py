@@ -14,7 +14,7 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.pknd.capture.test_pictures import photo
+from tests.pknd.formats.capture.test_pictures import photo
 
 pytestmark = pytest.mark.needs("chromium")
 

@@ -14,16 +14,16 @@ from pkn_protocol.records.circles import open_grant
 from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import DeviceId, did_key
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
-from pknd.errors import DomainError
-from pknd.store.circles import epochs_of
-from pknd.store.records import of_kind
-from pknd.trust.circles import sign_grants
-from pknd.trust.named_circles import take_rosters
-from pknd.trust.renewal import renew_circles
+from pknd.base.errors import DomainError
+from pknd.social.trust.circles import sign_grants
+from pknd.social.trust.named_circles import take_rosters
+from pknd.social.trust.renewal import renew_circles
+from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.social.circles import epochs_of
 from tests.e2e.inside import Inside, until
 from tests.e2e.machines import befriend, key, meet
 from tests.e2e.test_stolen_machine import keys_at, note, until_titles
-from tests.pknd.store.people import Person
+from tests.pknd.storage.store.people import Person
 
 
 async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: Path) -> None:

@@ -17,9 +17,9 @@ from pkn_protocol.control.threads import unfolded
 from pkn_protocol.records.circles import seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.errors import DomainError
-from pknd.exporting.feed_writer import FeedWriter
+from pknd.transfer.exporting.feed_writer import FeedWriter
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.machines import befriend
 from tests.e2e.test_circles import comments

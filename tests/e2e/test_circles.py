@@ -11,7 +11,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Comment
 from pknd.daemon import Daemon
-from pknd.store.records import of_kind
+from pknd.storage.store.records.lookup import of_kind
 from tests.e2e.inside import Inside, until
 from tests.e2e.test_not_for_others import Tap, dial, in_step, on_disk, titles
 

@@ -18,7 +18,7 @@ from pknd.daemon import Daemon
 from tests.e2e.harness import Node, running, wait_for
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.lan import HostNode, local_network
-from tests.pknd.channel.party import key_of
+from tests.pknd.network.channel.party import key_of
 
 
 def found(node: Node) -> list[str]:

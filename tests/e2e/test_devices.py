@@ -14,10 +14,10 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.people.recovery_writer import is_written
-from pknd.store.circles import epochs
-from pknd.store.recovery import own_recovery_records
-from pknd.store.watches import saved_watches
+from pknd.social.people.recovery_writer import is_written
+from pknd.storage.store.news.watches import saved_watches
+from pknd.storage.store.social.circles import epochs
+from pknd.storage.store.social.recovery import own_recovery_records
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.machines import (
     another_machine,

@@ -15,9 +15,9 @@ from pkn_protocol.records.ids import cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record, Retraction
 from pkn_protocol.search.patience import CONFIRMING_MS
 from pkn_protocol.text.analysis import analyse
-from pknd.channel.link import Link
 from pknd.daemon import Daemon
-from pknd.store.records import get, get_row
+from pknd.network.channel.link import Link
+from pknd.storage.store.records.lookup import get, get_row
 from tests.e2e.inside import Inside, until
 from tests.e2e.liar import Liar
 

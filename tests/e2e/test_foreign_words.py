@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import cid_text, raw_cid
 from pkn_protocol.records.model import Comment, Item, Payload, Profile, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.store.records import get
+from pknd.storage.store.records.lookup import get
 from tests.e2e.harness import PKN
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.liar import Liar

@@ -11,11 +11,11 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import dag_cbor_cid, did_key
-from pknd.errors import DomainError
-from pknd.store.records import get
+from pknd.base.errors import DomainError
+from pknd.storage.store.records.lookup import get
 from tests.e2e.inside import Inside, until
 from tests.e2e.liar import Liar
-from tests.pknd.store.test_disk_full import occupy
+from tests.pknd.storage.store.test_disk_full import occupy
 
 pytestmark = pytest.mark.needs("root")
 VOLUME_BYTES = 16 * 1024 * 1024

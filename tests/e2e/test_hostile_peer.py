@@ -22,11 +22,11 @@ from pkn_protocol.records.model import Item, Payload, Record, Share
 from pkn_protocol.records.payload import BLOCK_BYTES, FAN_OUT, ManifestEntry, build_tree
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
-from pknd.channel.link import Link
+from pknd.network.channel.link import Link
 from tests.e2e.harness import PKN
 from tests.e2e.inside import Inside, until
-from tests.pknd.channel.party import LOOPBACK, Party
-from tests.pknd.store.people import Person
+from tests.pknd.network.channel.party import LOOPBACK, Party
+from tests.pknd.storage.store.people import Person
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME, invalid_records
 
 DAY_MS = 86_400_000

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.harness import Node, running
-from tests.pknd.capture import foreign_exports as made
+from tests.pknd.formats.capture import foreign_exports as made
 
 
 @pytest.fixture(scope="module")

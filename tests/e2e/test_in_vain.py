@@ -14,10 +14,10 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record
-from pknd.contents.withheld_texts import ROUNDS
 from pknd.daemon import Daemon
-from pknd.store.blocks import is_complete
-from pknd.store.records import get
+from pknd.network.contents.withheld_texts import ROUNDS
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.lookup import get
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.liar import Liar
 from tests.e2e.test_dishonest import linked, taken
@@ -35,7 +35,7 @@ async def found(daemon: Daemon) -> list[tuple[str, float]]:
 async def test_a_text_that_its_author_does_not_serve_counts_for_less_until_it_comes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     withheld = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
     lie = liar.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=withheld)
@@ -51,7 +51,7 @@ async def test_a_text_that_its_author_does_not_serve_counts_for_less_until_it_co
 async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
     ann, laptop, friend = Inside("Ann", tmp_path), Liar("laptop"), Liar("friend")
     phone = Liar("phone", of=laptop)
     payload = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
@@ -74,7 +74,7 @@ async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
 async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_text(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
     ann, author, friend = Inside("Ann", tmp_path), Liar("author"), Liar("friend")
     payload = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
     note = author.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=payload)
@@ -107,7 +107,7 @@ async def test_a_text_of_another_size_than_its_author_signed_counts_for_less_at_
 async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.fetcher._LOOKS", 2)
+    monkeypatch.setattr("pknd.network.contents.fetcher._LOOKS", 2)
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     honest = liar.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=liar.text(TEXT))
     newer = []
@@ -125,8 +125,8 @@ async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetch
 async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.fetcher._BACKGROUND_PATIENCE_S", 10_000.0)
-    monkeypatch.setattr("pknd.contents.fetcher._SHORT_PATIENCE_S", 0.2)
+    monkeypatch.setattr("pknd.network.contents.fetcher._BACKGROUND_PATIENCE_S", 10_000.0)
+    monkeypatch.setattr("pknd.network.contents.fetcher._SHORT_PATIENCE_S", 0.2)
     ann, liar, friend = Inside("Ann", tmp_path), Liar("liar"), Liar("friend")
     honest = friend.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=friend.text(TEXT))
     stalled = [Payload("text/plain", 9, raw_cid(bytes([number]))) for number in range(8)]

@@ -13,8 +13,8 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import did_key
+from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.errors import DomainError
 from tests.e2e.inside import Inside, until
 
 WEEK = 7 * 24 * 3_600_000

@@ -11,8 +11,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
-from pknd.errors import DomainError
-from pknd.store.own_settings import setting_blocks
+from pknd.base.errors import DomainError
+from pknd.storage.store.social.own_settings import setting_blocks
 from tests.e2e.harness import Node, running, wait_for
 from tests.e2e.inside import Inside, until
 from tests.e2e.machines import another_machine, befriend, join, until_read, until_same_state, write

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.pknd.capture.test_pictures import photo
-from tests.pknd.media.files import film, pdf
+from tests.pknd.formats.capture.test_pictures import photo
+from tests.pknd.formats.media.files import film, pdf
 
 
 @pytest.fixture(scope="module")

@@ -15,12 +15,12 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, did_key, raw_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BLOCK_BYTES
-from pknd.channel.blocks import token_text
-from pknd.channel.frames import FrameSocket
-from pknd.channel.link import Link
-from pknd.channel.tls import client_context
 from pknd.daemon import Daemon
-from pknd.store.records import Filter, listed
+from pknd.network.channel.blocks import token_text
+from pknd.network.channel.frames import FrameSocket
+from pknd.network.channel.link import Link
+from pknd.network.channel.tls import client_context
+from pknd.storage.store.records.lookup import Filter, listed
 from tests.e2e.inside import Inside, until
 
 SECRET = b"The walnut ledger lies under the third zinnia."

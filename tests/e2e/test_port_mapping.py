@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.port_mapping.mapper import REFUSED
+from pknd.network.port_mapping.mapper import REFUSED
 from tests.e2e.harness import running, wait_for
 from tests.e2e.lan import Host, HostNode, ip, local_network
 

@@ -22,10 +22,10 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
-from pknd.items.verifier import Verifier
+from pknd.library.items.verifier import Verifier
 from pknd.main import HOME_IN_USE
-from pknd.store.database import DATABASE_NAME
-from pknd.store.store import Store
+from pknd.storage.store.engine.database import DATABASE_NAME
+from pknd.storage.store.store import Store
 from tests.e2e.harness import PKN, Node, running
 from tests.e2e.inside import Inside, until_so
 

@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 from pkn_protocol.control.items import PublishRequest
-from pknd.store.backups import backups
+from pknd.storage.store.engine.backups import backups
 from tests.e2e.harness import PKN, Node, running, wait_for
 from tests.e2e.inside import Inside
 

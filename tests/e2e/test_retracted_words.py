@@ -11,7 +11,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
-from pknd.store.backups import backups
+from pknd.storage.store.engine.backups import backups
 from tests.e2e.inside import Inside, until, until_so
 
 LARGE_LINES = 8_000

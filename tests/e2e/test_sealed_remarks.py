@@ -12,7 +12,7 @@ from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id
 from pknd.daemon import Daemon
-from pknd.store.circles import epochs
+from pknd.storage.store.social.circles import epochs
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.test_not_for_others import Tap, dial, in_step, on_disk, titles
 

@@ -15,10 +15,10 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import decode_record, sign_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item, Record
-from pknd.channel import link as channel_link
 from pknd.daemon import Daemon
-from pknd.store.floors import Floor, forget_below
-from pknd.store.ingest import ingest
+from pknd.network.channel import link as channel_link
+from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.ingest import ingest
 from tests.e2e.inside import Inside, until
 from tests.e2e.liar import Liar
 

@@ -13,15 +13,15 @@ from playwright.sync_api import Browser
 from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.exporting.exports import Exports
-from pknd.exporting.layout import Exported
-from pknd.exporting.site.addresses import SEARCH_INDEX, file_path
-from pknd.exporting.site.pages import PER_PAGE
+from pknd.transfer.exporting.exports import Exports
+from pknd.transfer.exporting.layout import Exported
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path
+from pknd.transfer.exporting.site.pages import PER_PAGE
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
 from tests.e2e.inside import Inside
 from tests.e2e.test_browser import chromium as chromium
-from tests.pknd.capture.test_pictures import photo
-from tests.pknd.exporting.test_feeds import BASE, read
+from tests.pknd.formats.capture.test_pictures import photo
+from tests.pknd.transfer.exporting.test_feeds import BASE, read
 
 NOTES = {
     "dunes.md": "---\ntags: [sand, c++]\n---\n# Dunes\n\nSee [[Föhn]], [more](plan.md).\n\n![it](red.jpg)\n",

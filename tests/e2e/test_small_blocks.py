@@ -13,7 +13,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import Cid, did_key, raw_cid
-from pknd.channel.link import Link
+from pknd.network.channel.link import Link
 from tests.e2e.inside import Inside, until
 from tests.e2e.liar import Liar
 from tests.e2e.test_dishonest import linked
@@ -43,7 +43,7 @@ async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
 async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.contents.sketch_check.MOST_WAITING", 1)
+    monkeypatch.setattr("pknd.network.contents.sketch_check.MOST_WAITING", 1)
     async with with_friend(tmp_path) as (ann, friend, link):
         # More than one reply holds.
         texts = [f"tide {number}".ljust(5000) for number in range(100)]

@@ -15,19 +15,19 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import did_key
-from pknd.errors import DomainError
-from pknd.home import open_home
-from pknd.keys.secrets import recover_keys
-from pknd.people.recovery_writer import is_written
-from pknd.store.circles import epochs
-from pknd.store.records import of_kind
-from pknd.store.recovery import current_recovery_records
-from pknd.store.removed_devices import is_complete
+from pknd.base.errors import DomainError
+from pknd.social.people.recovery_writer import is_written
+from pknd.storage.home import open_home
+from pknd.storage.keys.secrets import recover_keys
+from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.records.removed_devices import is_complete
+from pknd.storage.store.social.circles import epochs
+from pknd.storage.store.social.recovery import current_recovery_records
 from tests.e2e.inside import Inside, until, until_so
 from tests.e2e.machines import another_machine, befriend, join
 from tests.e2e.test_circles import comments, key
 from tests.e2e.test_not_for_others import dial, titles
-from tests.pknd.store.people import Person
+from tests.pknd.storage.store.people import Person
 
 MALLORY = Person("Mallory").author
 

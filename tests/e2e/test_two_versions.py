@@ -18,9 +18,9 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd import daemon as daemon_module
-from pknd.channel.network import Network
 from pknd.daemon import Daemon
-from pknd.store.ingest import ingest
+from pknd.network.channel.network import Network
+from pknd.storage.store.records.ingest import ingest
 from tests.e2e.inside import Inside, until
 
 

@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.daemon import Daemon
-from pknd.peers.conduct import FIRST_REFUSAL_MS
+from pknd.network.peers.conduct import FIRST_REFUSAL_MS
 from tests.e2e.inside import Inside, until
 from tests.e2e.liar import Liar
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.term_vector import TermVector
-from pknd.store.index.index import IndexReader
-from pknd.store.index.postings import name_of
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.postings import name_of
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
 
 WORDS = " ".join(f"word{number} word{number}" for number in range(1200))

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from pknd.environment import Environment
-from pknd.keys.secrets import open_keys
-from pknd.store.store import Store
-from tests.pknd.store.empty import new_database
-from tests.pknd.store.people import NOW, Person
+from pknd.storage.environment import Environment
+from pknd.storage.keys.secrets import open_keys
+from pknd.storage.store.store import Store
+from tests.pknd.storage.store.empty import new_database
+from tests.pknd.storage.store.people import NOW, Person
 
 
 @pytest.fixture(scope="session")

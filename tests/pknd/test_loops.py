@@ -10,7 +10,7 @@ import pytest
 from zeroconf import NotRunningException
 
 from pknd.loops import kept_up
-from pknd.store.errors import DiskFull
+from pknd.storage.store.errors import DiskFull
 
 
 async def test_a_loop_goes_on_after_a_full_disk_and_after_a_bug(caplog: pytest.LogCaptureFixture) -> None:

@@ -18,7 +18,7 @@ from pknd.main import HOME_IN_USE
 _START = """
 import asyncio, sys, time
 from pknd import main
-from pknd.errors import DomainError
+from pknd.base.errors import DomainError
 
 async def until_asked(config, home, stop):
     print("ready", config.config.name, flush=True)

@@ -15,11 +15,11 @@ from pkn_protocol.records.model import Comment, Item, Rating, Record, Tagging
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.trust.graph import distances, introducers, weights
-from pknd.search.unread_comments import put_comments, unread_comments
-from pknd.store.ingest import Status, ingest
-from pknd.store.rows import parts
-from pknd.trust.view import PeopleView
-from tests.pknd.store.people import NOW, Person
+from pknd.library.search.unread_comments import put_comments, unread_comments
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.rows import parts
+from tests.pknd.storage.store.people import NOW, Person
 from tests.sim.people import make_ties
 from tests.sim.settings import Settings
 

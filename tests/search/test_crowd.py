@@ -16,17 +16,17 @@ from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import parse_query
-from pknd.items.remarks import comments_of
-from pknd.search.comments import with_commented
-from pknd.search.local import local_query, statistics_of
-from pknd.search.strangers import Strangers
-from pknd.store.database import open_database
-from pknd.store.index.index import IndexReader
-from pknd.store.people import set_opinion
-from pknd.store.records import Filter
-from pknd.store.remarks import remarks_on
-from pknd.store.versions import set_near
-from tests.pknd.store.people import NOW
+from pknd.library.items.remarks import comments_of
+from pknd.library.search.comments import with_commented
+from pknd.library.search.local import local_query, statistics_of
+from pknd.library.search.strangers import Strangers
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.social.people import set_opinion
+from tests.pknd.storage.store.people import NOW
 from tests.search.crowd import Size, Town
 
 SHOWN = 10

@@ -16,13 +16,13 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.search.item_passages import passage_of
-from pknd.search.local import LocalHit, local_query, statistics_of
-from pknd.store.database import open_database
-from pknd.store.index.index import IndexReader, languages
-from pknd.store.ingest import Status, ingest
-from pknd.store.records import Filter, Held
-from tests.pknd.store.people import NOW, Person
+from pknd.library.search.item_passages import passage_of
+from pknd.library.search.local import LocalHit, local_query, statistics_of
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index.index import IndexReader, languages
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import Filter, Held
+from tests.pknd.storage.store.people import NOW, Person
 
 NOTES = Path(__file__).parent / "notes"
 LANGUAGES = ("de", "fr", "es", "ru", "zh", "ja")

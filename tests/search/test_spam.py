@@ -23,13 +23,13 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, make_sketch
-from pknd.search.local import local_query, statistics_of
-from pknd.search.strangers import Strangers
-from pknd.store.database import open_database
-from pknd.store.index.index import IndexReader
-from pknd.store.ingest import Status, ingest
-from pknd.store.records import Filter
-from tests.pknd.store.people import NOW, Person
+from pknd.library.search.local import local_query, statistics_of
+from pknd.library.search.strangers import Strangers
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import Filter
+from tests.pknd.storage.store.people import NOW, Person
 
 SPAM = 2000
 GARDENS = Path(__file__).resolve().parents[2] / "demo" / "gardens"
@@ -122,7 +122,7 @@ def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
     held: Held, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Each question reads all spam, which is more than the store keeps decoded.
-    monkeypatch.setattr("pknd.store.records.decoded", cache(decode_record))
+    monkeypatch.setattr("pknd.storage.store.records.lookup.decoded", cache(decode_record))
     questions = dict(list(held.collection.queries.items())[:: 1 if len(held.collection.queries) < 90 else 4])
     before = {number: ranked(held, text, 10) for number, text in questions.items()}
     matches = {number: len(ranked(held, text, 10_000)) for number, text in questions.items()}

@@ -18,7 +18,7 @@ from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.trust.vouches import standing_vouches
-from pknd.peers.dial_outcome import is_refusal
+from pknd.network.peers.dial_outcome import is_refusal
 from tests.sim import answers
 from tests.sim.horizon import People
 from tests.sim.intake import take_in

@@ -1,0 +1,88 @@
+"""Status of the daemon for the control API."""
+
+from __future__ import annotations
+
+import os
+from importlib.metadata import version
+
+from pkn_protocol.control.status import Status
+from pkn_protocol.records.ids import did_key
+from pknd.network.channel.network import Network
+from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.service import PeerDirectory, fetching_of
+from pknd.network.sync.service import Sync
+from pknd.social.people.identity import Identity
+from pknd.social.people.recovery import Recovery
+from pknd.social.people.service import People
+from pknd.storage.backup.nightly import NightlyBackups
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.news.unread import count_unseen
+from pknd.storage.store.records.lookup import counts
+from pknd.storage.store.records.retention import usage
+
+
+class StatusReport:
+    """Report on the daemon as a whole."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: People,
+        identity: Identity,
+        recovery: Recovery,
+        sync: Sync,
+        network: Network,
+        directory: PeerDirectory,
+        clocks: Clocks,
+        backups: NightlyBackups,
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._people = people
+        self._identity = identity
+        self._recovery = recovery
+        self._sync = sync
+        self._network = network
+        self._directory = directory
+        self._clocks = clocks
+        self._backups = backups
+        self._since = env.monotonic()
+
+    async def status(self) -> Status:
+        await self._env.store.looked()
+        me, now = self._env.keys.author, self._env.now()
+        off = self._clocks.off_ms()
+        held, used, news = await self._env.store.read(
+            lambda db: (counts(db), usage(db, me), count_unseen(db, now=now))
+        )
+        return Status(
+            id=did_key(me),
+            name=self._people.view.names.get(me, ""),
+            device=self._env.keys.device.hex(),
+            home=str(self._env.home),
+            version=version("pknd"),
+            uptime_s=self._env.monotonic() - self._since,
+            records=held.records,
+            items=held.items,
+            authors=held.authors,
+            peers_online=len(self._network.links),
+            listen=self._directory.listening(),
+            author_secret_on_disk=await self._identity.secret_on_disk(),
+            own_bytes=used.own,
+            held_bytes=used.others,
+            max_disk_bytes=self._config.config.disk_ceiling(self._env.home),
+            pid=os.getpid(),
+            fetching=fetching_of(self._sync.progress()),
+            news=news,
+            fingerprint=fingerprint(me),
+            clock_off_s=None if off is None else off // 1000,
+            problems=self._env.store.problems,
+            damaged=self._env.store.is_damaged,
+            recovered=await self._recovery.recovered(),
+            backup=await self._backups.state(),
+            reach=self._directory.reachability(),
+            removed=(me, self._env.keys.device) in self._people.view.removed,
+        )

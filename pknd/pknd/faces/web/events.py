@@ -1,0 +1,33 @@
+"""Server-sent events, which tell an open page that it is out of date."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+
+from aiohttp import web
+
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE
+
+_PAUSE_SECONDS = 1.0
+"""An import commits many times a second, and a reader needs none of these states."""
+
+
+async def send_changes(request: web.Request, current: Callable[[], Awaitable[str]]) -> web.StreamResponse:
+    """Send the digest of what a page shows: at once, and then whenever it changes."""
+    face = request.app[FACE]
+    # An item that is gone gets an error status here, and the browser stops asking.
+    commits, digest, sent = face.commits(), await current(), None
+    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+    await response.prepare(request)
+    with contextlib.suppress(ConnectionResetError, DomainError):
+        while True:
+            if digest != sent:
+                await response.write(f"data: {digest}\n\n".encode())
+                sent = digest
+            await asyncio.sleep(_PAUSE_SECONDS)
+            if face.commits() != commits:
+                commits, digest = face.commits(), await current()
+    return response

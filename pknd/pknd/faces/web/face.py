@@ -1,0 +1,213 @@
+"""What all pages share: the services, the templates, who is near, and forms that only the page can send."""
+
+from __future__ import annotations
+
+import hmac
+from collections.abc import Callable, Iterable, Mapping
+from hashlib import blake2b
+from typing import Any
+
+from aiohttp import web
+from jinja2 import Environment, PackageLoader, select_autoescape
+from multidict import MultiMapping
+
+from pkn_protocol.control.circles import Circle, CircleMember
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
+from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.summaries import ItemSummary
+from pknd.base.errors import DomainError
+from pknd.base.services import Services
+from pknd.faces.web.advice import way_on
+from pknd.faces.web.gate import Gate
+from pknd.faces.web.words import (
+    AUDIENCES,
+    KINDS,
+    Speaker,
+    counted,
+    day,
+    few,
+    listed,
+    readers,
+    size,
+    speaker,
+    speaker_of,
+    when,
+)
+from pknd.formats.html.renderer import Renderer
+
+COOKIE = web.RequestKey("cookie", str)
+TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
+
+
+def cookie_name(port: int) -> str:
+    """Cookies of one host are shared by its ports, and two people may have a page each on one machine."""
+    return f"pkn-{port}"
+
+
+def digest(shown: object) -> str:
+    """Digest the data of a page or of a part of it, so that the script can tell a change."""
+    return blake2b(ascii(shown).encode(), digest_size=8).hexdigest()
+
+
+class Near:
+    """The people whom this machine knows, for the names in the margin."""
+
+    def __init__(self, people: Iterable[Person]) -> None:
+        self.people = tuple(people)
+        self._by_id = {person.id: person for person in self.people}
+        self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
+        self.trusted = [self.called(one) for one in self.people if one.trust is Trust.TRUSTED]
+
+    def __getitem__(self, author: str) -> Person | None:
+        return self._by_id.get(author)
+
+    @staticmethod
+    def called(person: Person) -> str:
+        return person.petname or person.name or person.id[-10:]
+
+    def via(self, author: str, voucher: str | None = None) -> str | None:
+        """The name of who vouches for a person."""
+        person = self._by_id.get(author)
+        known = voucher or next(iter(person.vouched_by if person is not None else ()), None)
+        through = None if known is None else self._by_id.get(known)
+        return None if through is None else self.called(through)
+
+    def speaker(self, item: ItemSummary) -> Speaker:
+        """The author of an item."""
+        return speaker(
+            item.author,
+            item.author_name,
+            claimed=item.author_claimed,
+            trust=item.trust,
+            distance=item.distance,
+            via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
+        )
+
+    def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
+        """A person who is named in a remark."""
+        if own:
+            return Speaker(author, "You", 0)
+        person = self._by_id.get(author)
+        if person is None:
+            return speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
+        return speaker_of(person, self.via(author))
+
+    def member(self, one: CircleMember) -> str:
+        """The name of a person in a circle; a claimed one stands in quotes."""
+        if self.me is not None and one.id == self.me.id:
+            return "you"
+        return f"“{one.name}”" if one.claimed else one.name
+
+    def others_in(self, circle: Circle) -> str:
+        """Name the people who are in a circle with the user."""
+        people = (circle.owner, *circle.members)
+        return few([self.member(one) for one in people if self.me is None or one.id != self.me.id])
+
+    def commenter(self, comment: Comment) -> Speaker:
+        return self.by_id(
+            comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
+        )
+
+
+class Face:
+    """The page as its handlers see it. `port` is set once it listens; `commits` counts the store's."""
+
+    def __init__(
+        self, services: Services, gate: Gate, *, now: Callable[[], int], commits: Callable[[], int]
+    ) -> None:
+        self.services = services
+        self.gate = gate
+        self.now = now
+        self.commits = commits
+        self.port = 0
+        self.renderer = Renderer()
+        self._near: tuple[int, Near] | None = None
+        self._templates = Environment(
+            loader=PackageLoader("pknd.faces.web"),
+            autoescape=select_autoescape(default=True),
+            trim_blocks=True,
+            lstrip_blocks=True,
+        )
+        self._templates.filters |= {
+            "when": lambda time: when(time, self.now()),
+            "size": size,
+            "day": day,
+            "digest": digest,
+            "listed": listed,
+            "kind": lambda kind: KINDS.get(kind, kind),
+            "counted": counted,
+        }
+        self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES}
+
+    def prepare(self) -> None:
+        """Compile the templates of the first views; blocking."""
+        for name in ("base", "parts", "home", "search", "found"):
+            self._templates.get_template(f"{name}.html")
+
+    async def near(self) -> Near:
+        """The people known here, with the number of their items."""
+        return Near((await self.services.people.people()).people)
+
+    async def speakers(self, *, within_ms: int = 0) -> Near:
+        """The same without these numbers, as they are now or were a moment ago."""
+        if self._near is None or self.now() - self._near[0] > within_ms:
+            self._near = self.now(), Near((await self.services.people.people(counted=False)).people)
+        return self._near[1]
+
+    async def circles(self) -> list[Circle]:
+        """The circles for which the user can write."""
+        return [one for one in (await self.services.circles.circles()).circles if one.joined]
+
+    async def readers(self, item: ItemDetail, near: Near) -> str:
+        """Say who can read an item, in a sentence."""
+        if item.audience not in AUDIENCES:
+            for circle in await self.circles():
+                if circle.name == item.audience:
+                    others = near.others_in(circle) or "nobody else yet"
+                    return f"The circle {circle.name} can read this: you, with {others}."
+        return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
+
+    def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
+        """Render a template as the answer."""
+        text = self._templates.get_template(template).render(
+            here=request.path, token=self.gate.form_token(request.get(COOKIE, "")), **context
+        )
+        return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
+
+    def stranger(self, request: web.Request) -> web.Response:
+        """For a browser that was not let in."""
+        return self.page(request, "enter.html", status=403)
+
+    def trouble(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
+        """Say what was wrong, and where to go on."""
+        return self.page(
+            request, "trouble.html", status=status, message=message, hint=str(hint), way=way_on(hint)
+        )
+
+    async def form(self, request: web.Request) -> MultiMapping[Any]:
+        """The fields of a form that this page has sent.
+
+        Raises:
+            DomainError: its token is not the page's.
+        """
+        fields = await request.post()
+        given = fields.get(TOKEN_FIELD, "")
+        expected = self.gate.form_token(request[COOKIE])
+        if not isinstance(given, str) or not hmac.compare_digest(given.encode(), expected.encode()):
+            raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
+        return fields
+
+
+FACE = web.AppKey("face", Face)
+
+
+def field(fields: Mapping[str, Any], name: str) -> str:
+    """A text of a form, empty where there is none; browsers send line breaks as CR LF."""
+    value = fields.get(name, "")
+    return value.replace("\r\n", "\n") if isinstance(value, str) else ""
+
+
+def go_to(address: str) -> web.Response:
+    """After something was done: look at it, so that loading the page again does not do it again."""
+    return web.Response(status=303, headers={"Location": address})

@@ -1,0 +1,49 @@
+"""Feeds for other programs on this machine. They have no cookie, so their addresses hold a secret."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from pknd.base.errors import DomainError
+from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.web.face import FACE
+
+_MOST_SECRET_CHARS = 100
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/feeds/{secret}/feed.xml", _feed),
+        web.get("/feeds/{secret}/{item}/{name}", _content),
+    ]
+
+
+async def _feed(request: web.Request) -> web.StreamResponse:
+    known = request.headers.get("If-None-Match", "").strip('W/"')
+    try:
+        mark, text = await request.app[FACE].services.own_feeds.read(_secret(request), known)
+    except DomainError as error:
+        raise web.HTTPNotFound from error
+    headers = {"ETag": f'"{mark}"', "Cache-Control": "private, no-cache"}
+    if text is None:
+        return web.Response(status=304, headers=headers)
+    return web.Response(body=text, content_type="application/atom+xml", charset="utf-8", headers=headers)
+
+
+async def _content(request: web.Request) -> web.StreamResponse:
+    first, last = byte_range(request)
+    try:
+        content = await request.app[FACE].services.own_feeds.content(
+            _secret(request), request.match_info["item"], first=first, last=last
+        )
+    except DomainError as error:
+        raise web.HTTPNotFound from error
+    # A browser saves it: nothing that comes from here runs beside the page.
+    return await send_content(request, content, policy="default-src 'none'; sandbox")
+
+
+def _secret(request: web.Request) -> str:
+    secret = request.match_info["secret"]
+    if len(secret) > _MOST_SECRET_CHARS:
+        raise web.HTTPNotFound
+    return secret

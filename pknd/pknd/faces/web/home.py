@@ -1,0 +1,95 @@
+"""The first page: news, and questions that wait for an answer."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import News, NewsReason
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pknd.base.errors import DomainError
+from pknd.faces.web.events import send_changes
+from pknd.faces.web.face import FACE, Face, digest, field, go_to
+
+_NEWS_LINES = 12
+_LATELY, _QUESTIONS = 5, 3
+_ALIKE = 3
+"""An own note is named below a question if it is among so many that are most like it."""
+_NUMBER_CHARS = 16
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/", _home),
+        web.post("/news/seen", _seen),
+        web.get("/events", _events),
+    ]
+
+
+async def _home(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    services = face.services
+    near, news, mine, questions, watches = await asyncio.gather(
+        face.near(),
+        services.news.news(limit=_NEWS_LINES, bundled=True),
+        services.items.listed(ListFilter(mine=True, limit=_LATELY)),
+        _questions(face),
+        services.news.watches(),
+    )
+    return face.page(
+        request,
+        "home.html",
+        near=near,
+        news=[line for line in news.lines if line.reason is not NewsReason.QUESTION],
+        upto=news.upto,
+        looked=news.looked,
+        left=news.left,
+        trusting=news.trusting,
+        joined=news.joined,
+        questions=[(one, await _own_note_on(face, one)) for one in questions],
+        digest=_digest(news, questions),
+        mine=mine.items,
+        watches=watches.watches,
+        notes=sum(one.items for one in near.people),
+        problems=services.problems(),
+        strangers=[one for one in near.people if one.distance is None and one.online],
+        within_reach=[near.called(one) for one in near.people if one.online and one.distance],
+    )
+
+
+async def _seen(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    upto = field(fields, "upto")
+    if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
+        raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
+    await face.services.news.seen(int(upto))
+    return go_to("/")
+
+
+async def _questions(face: Face) -> list[ItemSummary]:
+    asked = await face.services.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
+    return [one for one in asked.items if one.distance][:_QUESTIONS]
+
+
+async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
+    alike = await face.services.discovering.related(question.id, limit=_ALIKE)
+    return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
+
+
+def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
+    return digest((news.upto, news.total, news.trusting, news.joined, [one.id for one in questions]))
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+
+    async def current() -> str:
+        return _digest(await face.services.news.news(limit=_NEWS_LINES, bundled=True), await _questions(face))
+
+    return await send_changes(request, current)

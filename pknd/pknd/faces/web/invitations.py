@@ -1,0 +1,88 @@
+"""Pages of invitations: make one, show it with a code for phones, and accept one."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+from markupsafe import Markup
+
+from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest
+from pkn_protocol.control.people import ConnectRequest
+from pkn_protocol.invitations.invitation import BadInvitation, Flaw
+from pkn_protocol.invitations.text import read_invitation
+from pknd.faces.web.face import FACE, field, go_to
+
+_DIAL_SECONDS = 15.0
+_MODULE_PIXELS = 6
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/invitations", _invite),
+        web.get(r"/invitations/{number:\d+}", _show),
+        web.post(r"/invitations/{number:\d+}/remove", _remove),
+        web.post("/connect", _connect),
+        web.post(r"/joins/{number:\d+}/give-up", _give_up),
+    ]
+
+
+async def _invite(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    name = " ".join(field(fields, "name").split()) or None
+    made = await face.services.invitations.invite(InviteRequest(petname=name))
+    return go_to(f"/invitations/{made.number}")
+
+
+async def _show(request: web.Request) -> web.StreamResponse:
+    face, number = request.app[FACE], int(request.match_info["number"])
+    known = (await face.services.invitations.invitations()).invitations
+    found = next((one for one in known if one.number == number), None)
+    if found is None:
+        raise web.HTTPNotFound
+    return face.page(request, "invitation.html", invitation=found, code=_code(found))
+
+
+async def _remove(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    gone = await face.services.invitations.remove(int(request.match_info["number"]))
+    return go_to("/devices" if gone.kind == "device" else "/people")
+
+
+async def _connect(request: web.Request) -> web.StreamResponse:
+    """Accept an invitation, or find somebody by the address that they gave."""
+    face = request.app[FACE]
+    fields = await face.form(request)
+    given = field(fields, "address").strip()
+    if _is_invitation(given):
+        joining = await face.services.joins.join(JoinRequest(given))
+        return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
+    async with asyncio.timeout(_DIAL_SECONDS):
+        peer = await face.services.peers.connect(ConnectRequest(given))
+    return go_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
+
+
+async def _give_up(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    await face.services.joins.give_up(int(request.match_info["number"]))
+    return go_to("/people#invite")
+
+
+def _is_invitation(text: str) -> bool:
+    """Tell an invitation, also a damaged one, from an address."""
+    try:
+        read_invitation(text)
+    except BadInvitation as error:
+        return error.flaw is not Flaw.NO_INVITATION
+    return True
+
+
+def _code(invitation: Invitation) -> Markup:
+    """Draw the QR code, black on white in dark pages too."""
+    import segno
+
+    code = segno.make(invitation.invitation, error="l", micro=False)
+    return Markup(code.svg_inline(scale=_MODULE_PIXELS, light="#fff"))  # noqa: S704 - our own drawing

@@ -1,0 +1,130 @@
+"""The page in the browser: begun and ended while the daemon runs."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.services import Services
+from pknd.faces.control.acts import Acts
+from pknd.faces.control.replies import CLOSE_SECONDS
+from pknd.faces.web.gate import SECRET_BYTES, Gate
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.sources.served_feeds import served_feeds
+
+if TYPE_CHECKING:
+    from pknd.faces.web.face import Face
+
+HOST = "127.0.0.1"
+DEFAULT_PORT = 7868
+_PORT, _SECRET = "web:port", "web:secret"
+
+
+class WebPage:
+    """The page in the browser: begun when it is asked for, at a port that stays the same."""
+
+    def __init__(self, env: Environment, services: Callable[[], Services]) -> None:
+        self._env = env
+        self._services = services
+        self._runner: web.AppRunner | None = None
+        self._face: Face | None = None
+        self._acts = Acts()
+        self._turn = asyncio.Lock()
+
+    async def open(self) -> str:
+        """The page's address with an invitation for one browser.
+
+        Raises:
+            DomainError: no port can be had.
+        """
+        face = await self.start()
+        return f"http://{HOST}:{face.port}/enter/{face.gate.invite()}"
+
+    async def site(self) -> str:
+        """Serve the page, and return where it begins; feeds for other programs lie there, too."""
+        return f"http://{HOST}:{(await self.start()).port}"
+
+    async def start(self) -> Face:
+        """Serve the page, unless it is served already."""
+        async with self._turn:
+            return self._face or await self._started()
+
+    async def _started(self) -> Face:
+        secret = await self._env.store.read(lambda db: get_setting(db, _SECRET))
+        if secret is None or len(secret) != SECRET_BYTES:
+            new = self._env.random_bytes(SECRET_BYTES)
+            await self._env.store.write(lambda db: put_setting(db, _SECRET, new))
+            secret = new
+        # Templates and their libraries take memory, and most daemons serve no page.
+        from pknd.faces.web.face import Face
+        from pknd.faces.web.server import application
+
+        gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
+        face = Face(self._services(), gate, now=self._env.now, commits=lambda: self._env.store.commits)
+        await asyncio.to_thread(face.prepare)
+        runner = web.AppRunner(
+            application(face, self._acts),
+            access_log=None,
+            handler_cancellation=True,
+            shutdown_timeout=CLOSE_SECONDS,
+        )
+        await runner.setup()
+        try:
+            face.port = await self._listen(runner)
+        except BaseException:
+            await runner.cleanup()
+            raise
+        self._runner, self._face = runner, face
+        log.event("web.listening", address=f"{HOST}:{face.port}")
+        return face
+
+    async def stop(self) -> None:
+        """End the page; browsers that were let in stay so for the next time."""
+        async with self._turn:
+            runner, face = self._runner, self._face
+            self._runner = self._face = None
+            if runner is not None and face is not None:
+                await self._acts.close()
+                await runner.cleanup()
+                await face.renderer.close()
+
+    async def shut(self) -> None:
+        """End the page, and forget every browser."""
+        await self.stop()
+        await self._env.store.write(lambda db: remove_setting(db, _SECRET))
+        if await self._env.store.read(served_feeds):
+            # Programs that read feeds go on.
+            await self.start()
+
+    async def _listen(self, runner: web.AppRunner) -> int:
+        """Listen on the port of the last time, else the usual one, else any free one, which is kept."""
+        kept = await self._env.store.read(lambda db: get_setting(db, _PORT))
+        known = int.from_bytes(kept or b"", "big")
+        for port in dict.fromkeys((known or DEFAULT_PORT, 0)):
+            site = web.TCPSite(runner, HOST, port)
+            try:
+                await site.start()
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise DomainError(
+                        ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}"
+                    ) from error
+                with contextlib.suppress(RuntimeError):
+                    await site.stop()
+                continue
+            chosen = int(runner.addresses[0][1])
+            if not known:
+                value = chosen.to_bytes(2, "big")
+                await self._env.store.write(partial(put_setting, key=_PORT, value=value))
+            return chosen
+        raise DomainError(ErrorCode.CONFLICT, "no port is free for the page")

@@ -1,0 +1,116 @@
+"""The page of an item, and its content for the browser."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+from markupsafe import Markup
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.people import Trust
+from pknd.base.errors import DomainError
+from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.web.events import send_changes
+from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.threads import threads
+from pknd.faces.web.versions import may_edit
+from pknd.faces.web.words import measures
+from pknd.formats.html.renderer import as_written
+from pknd.formats.html.texts import cleaned
+from pknd.library.items.links import PICTURES, Links, player_of
+
+_FETCH_SECONDS = 5.0
+_CONTENT_SECONDS = 30.0
+_IN_PLACE = ("audio/", "video/", "application/pdf", "application/ogg")
+"""Other contents that open in the browser; everything else is saved."""
+_CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
+"""A picture that is opened by itself may hold a script (SVG): it does not run."""
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}", _item),
+        web.get("/items/{item}/events", _events),
+        web.get("/items/{item}/content", _content),
+        web.get("/items/{item}/small", _small),
+    ]
+
+
+async def _item(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    ref = request.match_info["item"]
+    detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
+    near, history = await asyncio.gather(face.speakers(), face.services.items.history(ref))
+    by = near.by_id(
+        detail.author,
+        detail.author_name,
+        claimed=detail.author_claimed,
+        own=detail.trust is Trust.SELF,
+    )
+    everybody = threads(detail.comments, near)
+    return face.page(
+        request,
+        "item.html",
+        item=detail,
+        near=near,
+        by=by,
+        text=await _rendered(face, detail),
+        readers=await face.readers(detail, near),
+        circles=await face.circles() if detail.audience == "public" and not by.own else (),
+        threads=everybody,
+        versions=history.versions,
+        rating=next((one.value for one in detail.ratings.by if one.own), None),
+        is_picture=detail.media_type in PICTURES,
+        player=player_of(detail.media_type),
+        digest=_digest(detail),
+        may_edit=may_edit(detail),
+        measures=measures(detail),
+    )
+
+
+def _digest(item: ItemDetail) -> str:
+    return digest((item.id, item.heads, item.text_state, item.comments, item.ratings, item.tags_by))
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    items, ref = request.app[FACE].services.items, request.match_info["item"]
+
+    async def current() -> str:
+        return _digest(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS))
+
+    return await send_changes(request, current)
+
+
+async def _rendered(face: Face, item: ItemDetail) -> Markup | None:
+    """Render an item's text; None where it is not here, or says no more than the title."""
+    if item.text is None or item.text.strip() == item.title:
+        return None
+    if item.media_type == "text/markdown":
+        page = await face.renderer.markdown(item.text, item.title)
+    else:
+        page = item.text if item.media_type == "text/html" else as_written(item.text)
+    links = Links(item.linked)
+    return await asyncio.to_thread(lambda: cleaned(links.in_place(page), links.find))
+
+
+async def _content(request: web.Request) -> web.StreamResponse:
+    """The bytes of a content. What a browser could run is saved instead of shown."""
+    first, last = byte_range(request)
+    content = await request.app[FACE].services.items.payload(
+        request.match_info["item"], timeout_s=_CONTENT_SECONDS, first=first, last=last
+    )
+    shown = content.media_type in PICTURES or content.media_type.startswith(_IN_PLACE)
+    policy = _CONTENT_POLICY if content.media_type != "application/pdf" else "default-src 'none'"
+    return await send_content(request, content, shown=shown and "save" not in request.query, policy=policy)
+
+
+async def _small(request: web.Request) -> web.StreamResponse:
+    """A small picture for lists, or the cover of a recording."""
+    found = await request.app[FACE].services.items.small_picture(request.match_info["item"])
+    if found is None:
+        raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this machine.")
+    return web.Response(
+        body=found, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
+    )

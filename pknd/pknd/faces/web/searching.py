@@ -1,0 +1,200 @@
+"""Pages for finding: results, lists, saved searches, tags, and who knows about a subject."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from contextlib import aclosing
+from dataclasses import replace
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
+from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face, field, go_to
+
+_HITS, _MORE_HITS, _LIVE_HITS = 10, 100, 8
+_ASK_MS, _LIVE_MS = 3_000, 1_000
+_TYPING_MS = 60_000
+"""While somebody types, who is near may be as old as that."""
+_MOST_SHARES, _MOST_TAGS = 8, 2_000
+_LISTED = 30
+_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{3,}$")
+"""A plain word at the very end: no filter, no word to leave out, no end of a phrase.
+
+Two letters begin too many words to say anything.
+"""
+_DAY_MS = 24 * 3600 * 1000
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/search", _search),
+        web.post("/searches", _save),
+        web.post("/searches/{name}/remove", _forget),
+        web.get("/tags", _tags),
+        web.get("/who", _who),
+    ]
+
+
+@value_class
+class _Wanted:
+    """A search as its address has it."""
+
+    words: str
+    by: str | None
+    tag: str | None
+    kind: Kind | None
+    since: str | None
+    only: bool
+    everyone: bool
+    unanswered: bool
+    limit: int
+
+    def address(self, **changes: str | None) -> str:
+        """The address of the same search with something changed; None leaves a part out."""
+        now = {
+            "q": self.words,
+            "by": self.by,
+            "tag": self.tag,
+            "kind": self.kind,
+            "since": self.since,
+            "only": "here" if self.only else None,
+            "scope": "everyone" if self.everyone else None,
+            "unanswered": "1" if self.unanswered else None,
+        }
+        return "/search?" + urlencode({name: value for name, value in {**now, **changes}.items() if value})
+
+
+_SINCE = {"week": 7, "month": 31, "year": 366}
+
+
+def _wanted(query: Mapping[str, str]) -> _Wanted:
+    kind, since = query.get("kind"), query.get("since")
+    return _Wanted(
+        query.get("q", "").strip(),
+        query.get("by") or None,
+        query.get("tag") or None,
+        Kind(kind) if kind in set(Kind) else None,
+        since if since in _SINCE else None,
+        query.get("only") == "here",
+        query.get("scope") == "everyone",
+        bool(query.get("unanswered")),
+        _MORE_HITS if query.get("more") else _HITS,
+    )
+
+
+async def _search(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    wanted = _wanted(request.query)
+    is_live = request.query.get("part") == "list"
+    now = face.now()
+    since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
+    near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
+    result, listed = None, None
+    if wanted.words:
+        scope = Scope.LOCAL if wanted.only or is_live else Scope.HORIZON
+        ask = QueryRequest(
+            wanted.words,
+            tags=() if wanted.tag is None else (wanted.tag,),
+            author=wanted.by,
+            kind=wanted.kind,
+            since=since,
+            limit=_LIVE_HITS if is_live else wanted.limit,
+            scope=Scope.EVERYONE if wanted.everyone and not is_live else scope,
+            explain=not is_live,
+            timeout_ms=_LIVE_MS if is_live else _ASK_MS,
+        )
+        result = await _results(face, ask, typed=request.query["q"], is_live=is_live)
+    else:
+        tags = () if wanted.tag is None else (wanted.tag,)
+        listed = await face.services.items.listed(
+            ListFilter(
+                tags=tags,
+                author=wanted.by,
+                kind=wanted.kind,
+                since=since,
+                limit=_LISTED,
+                cursor=request.query.get("after") or None,
+                unanswered=wanted.unanswered,
+            )
+        )
+    found = result.hits if result is not None else () if listed is None else listed.items
+    asked = [near.called(one) for one in near.people if one.online and one.distance]
+    return face.page(
+        request,
+        "found.html" if is_live else "search.html",
+        wanted=wanted,
+        result=result,
+        found=found,
+        near=near,
+        asked=asked,
+        cursor=None if listed is None else listed.cursor,
+        by_whom=_shares(one.author for one in found),
+        about=_shares(tag for one in found for tag in one.tags),
+        by=None if wanted.by is None else near[wanted.by],
+    )
+
+
+async def _save(request: web.Request) -> web.StreamResponse:
+    """Keep a search: what comes and matches is news from then on."""
+    face = request.app[FACE]
+    words = " ".join(field(await face.form(request), "q").split())
+    await face.services.news.save(words[:WATCH_NAME_CHARS], WatchRequest(words))
+    return go_to("/#searches")
+
+
+async def _forget(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    await face.services.news.remove(request.match_info["name"])
+    return go_to("/")
+
+
+async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:
+    """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
+    if not _UNFINISHED.search(typed):
+        return await _answer(face, ask)
+    begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL)
+    if is_live:
+        return await _answer(face, begun)
+    result = await _answer(face, ask)
+    if not result.hits and (completed := await _answer(face, begun)).hits:
+        return completed
+    return result
+
+
+async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
+    """The last result of a query: the one after everybody who was asked has answered."""
+    async with aclosing(face.services.query.query(ask)) as updates:
+        last = None
+        async for update in updates:
+            last = update.result
+    if last is None:
+        raise DomainError(ErrorCode.TIMED_OUT, "the search gave no answer", "try again")
+    return last
+
+
+def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
+    """What the results have in common, the most frequent first: each narrows the search."""
+    return Counter(keys).most_common(_MOST_SHARES)
+
+
+async def _tags(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    tags = await face.services.items.tags(author=None, limit=_MOST_TAGS)
+    return face.page(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
+
+
+async def _who(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    experts = await face.services.discovering.who(WhoRequest(request.query.get("q", "")))
+    return face.page(request, "who.html", experts=experts, near=await face.speakers())

@@ -1,0 +1,160 @@
+"""The page's server: on this machine alone, for the browser that `pkn web` opened."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import http_status
+from pkn_protocol.control.items import MOST_COPIED_BYTES
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.faces.control.acts import Acts
+from pknd.faces.control.replies import explained
+from pknd.faces.web import (
+    circles,
+    devices,
+    feeds,
+    home,
+    invitations,
+    machine,
+    people,
+    reading,
+    searching,
+    sources,
+    versions,
+    writing,
+)
+from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
+from pknd.faces.web.page import HOST
+
+_COOKIE_SECONDS = 400 * 24 * 3600
+"""The longest that browsers keep one."""
+_FORM_BYTES = MOST_COPIED_BYTES
+_STATIC = Path(__file__).with_name("static")
+_OPEN = ("/static/", "/enter/", "/feeds/")
+"""Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
+
+_POLICY = "; ".join(
+    (
+        "default-src 'none'",
+        "script-src 'self'",
+        "style-src 'self'",
+        "img-src 'self' blob:",
+        "media-src 'self'",
+        "connect-src 'self'",
+        "form-action 'self'",
+        "frame-ancestors 'none'",
+        "base-uri 'none'",
+    )
+)
+_HEADERS = {
+    "Content-Security-Policy": _POLICY,
+    "X-Content-Type-Options": "nosniff",
+    # With "no-referrer" browsers would hide the origin of the own forms too.
+    "Referrer-Policy": "same-origin",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Cache-Control": "no-store",
+}
+
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+
+
+def application(face: Face, acts: Acts) -> web.Application:
+    """All pages of a face; `acts` finishes what changes something."""
+    made = web.Application(middlewares=[_guarded, _errors_as_pages], client_max_size=_FORM_BYTES)
+    made[FACE] = face
+    made.on_response_prepare.append(_with_headers)
+    faces = (
+        home,
+        searching,
+        reading,
+        writing,
+        versions,
+        people,
+        circles,
+        invitations,
+        machine,
+        devices,
+        feeds,
+        sources,
+    )
+    routes = [route for part in faces for route in part.routes()]
+    made.add_routes([web.get("/enter/{token}", _enter), web.static("/static", _STATIC)])
+    for route in routes:
+        # What changes something is finished, even if the browser goes away.
+        handler = route.handler if route.method == "GET" else acts.whole(route.handler)
+        made.router.add_route(route.method, route.path, handler)
+    return made
+
+
+async def _with_headers(request: web.Request, response: web.StreamResponse) -> None:
+    for name, value in _HEADERS.items():
+        response.headers.setdefault(name, value)
+    if request.path.startswith("/static/"):
+        response.headers["Cache-Control"] = "max-age=3600"
+
+
+async def _enter(request: web.Request) -> web.StreamResponse:
+    """Let a browser in that brings an invitation."""
+    face = request.app[FACE]
+    cookie = face.gate.enter(request.match_info["token"])
+    if cookie is None:
+        return face.stranger(request)
+    response = web.Response(status=303, headers={"Location": "/"})
+    response.set_cookie(
+        cookie_name(face.port), cookie, max_age=_COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
+    )
+    return response
+
+
+@web.middleware
+async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Refuse what does not come from the page itself.
+
+    The host's name is checked, since a site of the web can point its own name to this machine. Other programs
+    on this machine share the cookie's host: their pages are told by `Origin` and `Sec-Fetch-Site`.
+    """
+    face = request.app[FACE]
+    own = {f"{host}:{face.port}" for host in (HOST, "localhost")}
+    if request.host not in own:
+        return _refused(request, "host")
+    origin = request.headers.get("Origin")
+    if origin is not None and origin not in {f"http://{host}" for host in own}:
+        return _refused(request, "origin")
+    is_open = request.path.startswith(_OPEN)
+    if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not is_open:
+        return _refused(request, "site")
+    if is_open:
+        return await handler(request)
+    cookie = request.cookies.get(cookie_name(face.port), "")
+    if not face.gate.knows(cookie):
+        return face.stranger(request)
+    request[COOKIE] = cookie
+    return await handler(request)
+
+
+def _refused(request: web.Request, why: str) -> web.Response:
+    log.event("web.refused", LogLevel.WARNING, reason=why, path=request.path)
+    return web.Response(status=403, text="This page belongs to pkn on this machine.\n")
+
+
+@web.middleware
+async def _errors_as_pages(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn every failure into a page that says what was wrong and where to go on."""
+    try:
+        return await handler(request)
+    except web.HTTPNotFound:
+        return request.app[FACE].trouble(request, 404, "There is no such page.")
+    except web.HTTPRequestEntityTooLarge:
+        return request.app[FACE].trouble(request, 413, "That is too much for one form.")
+    except web.HTTPException:
+        raise
+    except Exception as error:
+        if request.transport is None or request.transport.is_closing():
+            raise ConnectionResetError("the browser went away") from None
+        told = explained(error, request)
+        return request.app[FACE].trouble(request, http_status(told.code), told.message, told.hint)

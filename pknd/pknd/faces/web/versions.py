@@ -1,0 +1,138 @@
+"""Pages of versions: what changed, joining two versions, bringing one back, and cuttings."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
+from pkn_protocol.control.pages import CutRequest, MergeRequest
+from pkn_protocol.control.people import Trust
+from pknd.base.errors import DomainError
+from pknd.faces.web.differences import choices, chosen, places
+from pknd.faces.web.face import FACE, field, go_to
+
+_WAIT_SECONDS = 10.0
+_NUMBER_CHARS = 6
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/changes", _changes),
+        web.post("/items/{item}/restore", _restore),
+        web.get("/items/{item}/merge", _merge),
+        web.post("/items/{item}/merge", _join),
+        web.get("/items/{item}/cut", _open),
+        web.post("/items/{item}/cut", _cut),
+    ]
+
+
+def may_edit(item: ItemDetail) -> bool:
+    """Tell whether to offer an edit: of an own item, a public page or a circle's."""
+    return item.trust is Trust.SELF or (item.kind == "page" and item.audience not in ("trusted", "me"))
+
+
+async def _changes(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    before, after = request.query.get("from") or None, request.query.get("to") or None
+    changes = await face.services.pages.changes(ref, before, after, timeout_s=_WAIT_SECONDS)
+    history = await face.services.items.history(ref)
+    near = await face.near()
+    by = near.by_id(
+        changes.after.author,
+        changes.after.author_name,
+        claimed=changes.after.author_claimed,
+        own=changes.after.own,
+    )
+    return face.page(
+        request,
+        "changes.html",
+        changes=changes,
+        may_edit=may_edit(await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)),
+        places=await asyncio.to_thread(lambda: list(places(changes.diff))),
+        by=by,
+        near=near,
+        versions=history.versions,
+    )
+
+
+async def _restore(request: web.Request) -> web.StreamResponse:
+    """Make an old version the newest one."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    await face.form(request)
+    published = await face.services.items.edit(ref, EditRequest(restore=True))
+    return go_to(f"/items/{published.item}")
+
+
+async def _merge(request: web.Request) -> web.StreamResponse:
+    """Say which versions there are. Looking at them joins nothing."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+    history, near = await asyncio.gather(face.services.items.history(ref), face.near())
+    heads = [
+        (one, near.by_id(one.author, one.author_name, claimed=one.author_claimed, own=one.own))
+        for one in history.versions
+        if one.head
+    ]
+    return face.page(request, "merge.html", item=detail, heads=heads, merged=None, places=None)
+
+
+async def _join(request: web.Request) -> web.StreamResponse:
+    """Join versions. What fits together is written at once, else the page asks."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields = await face.form(request)
+    others, text = tuple(field(fields, "merged").split()), None
+    if "text" in fields:
+        text = field(fields, "text")
+    elif cutting := field(fields, "cutting"):
+        others = (cutting,)
+    elif others:
+        first = await face.services.pages.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
+        if first.published is not None:
+            return go_to(f"/items/{first.item}")
+        found = choices(first.text or "")
+        picked = [value for name, value in sorted(fields.items(), key=_place) if name.startswith("place-")]
+        if found is None or len(picked) != first.conflicts:
+            raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
+        text = chosen(found, [str(pick) for pick in picked])
+    merged = await face.services.pages.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
+    if merged.published is not None:
+        return go_to(f"/items/{merged.item}")
+    detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+    found = choices(merged.text or "")
+    return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
+
+
+def _place(named: tuple[str, Any]) -> int:
+    number = named[0].removeprefix("place-")
+    return int(number) if number.isascii() and number.isdigit() and len(number) < _NUMBER_CHARS else -1
+
+
+async def _open(request: web.Request) -> web.StreamResponse:
+    """The text of an item, to keep a part of it."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    detail = await face.services.items.show(ref, fetch=True, timeout_s=_WAIT_SECONDS)
+    if detail.text is None or detail.text_state is not TextState.WHOLE:
+        raise DomainError(ErrorCode.CONFLICT, "a cutting needs a text that is here and not too long")
+    if detail.audience == "public":
+        default = (await face.services.config.setting("default_audience")).value
+        audiences = ["private", "trusted", "public", default]
+    else:
+        default = detail.audience if detail.trust is Trust.SELF else "private"
+        audiences = ["private", default]
+    return face.page(request, "cut.html", item=detail, audiences=dict.fromkeys(audiences), default=default)
+
+
+async def _cut(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields = await face.form(request)
+    wanted = CutRequest(
+        text=field(fields, "text"),
+        title=" ".join(field(fields, "title").split()) or None,
+        audience=field(fields, "to") or None,
+    )
+    published = await face.services.pages.cut(ref, wanted)
+    return go_to(f"/items/{published.item}")

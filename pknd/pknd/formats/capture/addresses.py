@@ -1,0 +1,50 @@
+"""Web addresses that would give something away if they were shared."""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import urlsplit
+
+from pknd.base.places import Place, place_of_host
+
+IN_PRIVATE_NETWORK = "the address is in a private network"
+_PASSWORD = re.compile(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
+_NAMED = re.compile(
+    r"(?:^|[?&;])(?:[\w.-]{0,32}(?:token|secret|key|signature|credential|session|sess(?:ion)?_?id)"
+    r"|auth|sig|sid|jwt|code|otp|ticket|invite)=([^&;]{8,})",
+    re.IGNORECASE,
+)
+_RUN = re.compile(r"[A-Za-z0-9_-]{20,}")
+_CHANGE = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
+_GRANTING = re.compile(
+    r"/(?:s|share|invite|reset|token|private|confirm|verify|unsubscribe)[/-](?=[a-z-]*[A-Z0-9])"
+    r"(?:[A-Za-z0-9]{15,}|[0-9a-f-]{36})"
+)
+
+
+def private_reason(url: str) -> str | None:
+    """Say why an address is shared only on request; None for an ordinary one."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        # A bracket in a password does this.
+        return "the address is malformed, and may have a password in it"
+    if "@" in parts.netloc:
+        return "the address has a user name or password in it"
+    if place_of_host(parts.hostname or "") is not Place.INTERNET:
+        return IN_PRIVATE_NETWORK
+    fields = f"{parts.path}?{parts.query}&{parts.fragment}"
+    if (
+        _PASSWORD.search(fields)
+        or any(not (value.isalpha() and value.islower()) for value in _NAMED.findall(fields))
+        or _GRANTING.search(parts.path)
+        or any(map(_is_random, _RUN.findall(f"{parts.path}#{parts.fragment}")))
+    ):
+        return "the address seems to have an access token in it"
+    return None
+
+
+def _is_random(run: str) -> bool:
+    """Tell a key in base64 from words, and from the hexadecimal ids of commits and articles."""
+    capitals, small = sum(map(str.isupper, run)), sum(map(str.islower, run))
+    return min(capitals, small, len(_CHANGE.findall(run))) * 5 >= len(run) and any(map(str.isdigit, run))

@@ -1,0 +1,269 @@
+"""Evernote's exports (ENEX): one XML file a notebook, with the attachments in it.
+
+The file is read as a stream, so its size does not matter. Evernote gives notes no ids. A note is known by the
+second in which it was made.
+"""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from binascii import Error as BadBase64
+from collections import defaultdict
+from collections.abc import Generator
+from dataclasses import dataclass, field
+from hashlib import md5
+from mimetypes import guess_extension
+from pathlib import Path
+from typing import IO
+from xml.parsers import expat
+
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.exports.html_markdown import Element, markdown_of_xhtml
+from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
+
+_READ_BYTES = 256 * 1024
+_CONTENT_CHARS = 64 * 1024 * 1024
+_FIELD_CHARS = 64 * 1024
+_ATTACHMENTS = "attachments"
+_TO_NOTE = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
+_FIELDS = frozenset(
+    {
+        *("title", "created", "tag", "source-url", "mime", "file-name"),
+        *("taskStatus", "dueDate", "taskGroupNoteLevelID"),
+    }
+)
+
+
+@dataclass(slots=True)
+class _Task:
+    title: str = ""
+    group: str = ""
+    due: str = ""
+    is_done: bool = False
+
+    def line(self) -> str:
+        due = f" (due {self.due[:4]}-{self.due[4:6]}-{self.due[6:8]})" if self.due else ""
+        return f"- [{'x' if self.is_done else ' '}] {self.title}{due}"
+
+
+@dataclass(slots=True)
+class _Attachment:
+    """Attachment that is being read. `rest` are signs of base64 that make up no whole byte yet."""
+
+    file: IO[bytes]
+    path: Path
+    digest: object = field(default_factory=lambda: md5(usedforsecurity=False))
+    rest: bytes = b""
+    mime: str = ""
+    name: str = ""
+    is_damaged: bool = False
+
+
+def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out the notes of a notebook; yields how many there are so far."""
+    reader = _Reader(notebook_of(path), out)
+    parser = expat.ParserCreate()
+    parser.buffer_text, parser.buffer_size = True, _READ_BYTES
+    parser.StartElementHandler, parser.EndElementHandler = reader.start, reader.end
+    parser.CharacterDataHandler, parser.EntityDeclHandler = reader.text, reader.entity
+    told = 0
+    try:
+        with path.open("rb") as file:
+            while data := file.read(_READ_BYTES):
+                parser.Parse(data, False)
+                if out.notes > told:
+                    told = out.notes
+                    yield told
+            parser.Parse(b"", True)
+    except expat.ExpatError as error:
+        if not out.notes:
+            raise CaptureError(
+                "damaged", f"{out.name} is damaged at line {error.lineno}", "export it again"
+            ) from None
+        out.failed(f"line {error.lineno}", "the file is damaged here; what stands before was read")
+    finally:
+        reader.close()
+    reader.settle_keys()
+
+
+def notebook_of(path: Path) -> str:
+    """The name of a notebook, which is that of its file; browsers number files that are saved again."""
+    return re.sub(r"\s*\(\d{1,3}\)$", "", path.stem) or path.stem
+
+
+class _Reader:
+    def __init__(self, notebook: str, out: Unfolding) -> None:
+        self._notebook = notebook
+        self._out = out
+        self._open: list[str] = []
+        self._said: list[str] = []
+        self._chars = 0
+        self._note = Note("")
+        self._content = ""
+        self._tags: list[str] = []
+        self._tasks: list[_Task] = []
+        self._media: dict[str, tuple[str, str]] = {}
+        self._attachment: _Attachment | None = None
+        self._attached: dict[str, str] = {}
+        """All attachments by their digest, each once."""
+        self._made = defaultdict[str, list[tuple[str, str]]](list)
+        """Paths and titles of notes by the second in which they were made."""
+
+    def entity(self, name: str, *_: object) -> None:
+        raise CaptureError(
+            "hostile", f"{self._out.name} declares entities of its own ({name[:40]}), as no export does"
+        )
+
+    def start(self, name: str, _: dict[str, str]) -> None:
+        self._open.append(name)
+        self._said, self._chars = [], 0
+        if name == "note":
+            self._note, self._content = Note(""), ""
+            self._tags, self._tasks, self._media = [], [], {}
+        elif name == "task":
+            self._tasks.append(_Task())
+        elif name == "resource":
+            self.close()
+            path = self._out.folder / ".attachment"
+            self._attachment = _Attachment(path.open("wb"), path)
+
+    def text(self, data: str) -> None:
+        name = self._open[-1] if self._open else ""
+        if name == "data" and self._attachment is not None:
+            self._decode(self._attachment, data)
+        elif name == "content" or name in _FIELDS:
+            self._chars += len(data)
+            if self._chars <= (_CONTENT_CHARS if name == "content" else _FIELD_CHARS):
+                self._said.append(data)
+
+    def end(self, name: str) -> None:
+        self._open.pop()
+        said, self._said = "".join(self._said).strip(), []
+        within = self._open[-1] if self._open else ""
+        if within == "task":
+            self._end_of_task(name, said)
+        elif name == "resource":
+            self._end_of_attachment()
+        elif name == "note":
+            self._end_of_note()
+        elif self._attachment is not None:
+            if name == "mime":
+                self._attachment.mime = said
+            elif name == "file-name":
+                self._attachment.name = said
+        elif name == "content":
+            self._content = said
+        elif name == "title" and within == "note":
+            self._note.title = said
+        elif name == "created" and within == "note":
+            self._note.created = moment_of(said)
+        elif name == "tag":
+            self._tags.append(said)
+        elif name == "source-url" and said.startswith(("http://", "https://")):
+            self._note.url, self._note.kind = said, "note"
+
+    def _end_of_task(self, name: str, said: str) -> None:
+        task = self._tasks[-1]
+        if name == "title":
+            task.title = " ".join(said.split())
+        elif name == "taskStatus":
+            task.is_done = said == "completed"
+        elif name == "dueDate" and re.match(r"\d{8}", said):
+            task.due = said
+        elif name == "taskGroupNoteLevelID":
+            task.group = said
+
+    def _decode(self, one: _Attachment, data: str) -> None:
+        signs = one.rest + "".join(data.split()).encode("ascii", "replace")
+        end = len(signs) - len(signs) % 4
+        one.rest = signs[end:]
+        try:
+            decoded = b64decode(signs[:end], validate=True)
+        except BadBase64:
+            one.is_damaged = True
+            return
+        self._out.spend(len(decoded))
+        one.digest.update(decoded)  # type: ignore[attr-defined]
+        one.file.write(decoded)
+
+    def _end_of_attachment(self) -> None:
+        one = self._attachment
+        if one is None:
+            return
+        one.file.close()
+        name = one.name or f"{self._note.title or 'attachment'}{guess_extension(one.mime) or ''}"
+        if one.is_damaged or one.rest:
+            self._out.failed(name, f'the attachment of "{self._note.title}" is damaged')
+            self.close()
+            return
+        digest: str = one.digest.hexdigest()  # type: ignore[attr-defined]
+        if digest not in self._attached:
+            path = self._out.place((self._notebook, _ATTACHMENTS), name)
+            self._out.create(path, key_of(_ATTACHMENTS, digest)).close()
+            one.path.replace(self._out.folder / path)
+            self._attached[digest] = path
+        self._media[digest] = name, one.mime
+        self.close()
+
+    def _end_of_note(self) -> None:
+        note = self._note
+        note.title = " ".join(note.title.split()) or "Untitled"
+        path = self._out.place((self._notebook,), note.title, ".md")
+        shown: set[str] = set()
+
+        def replace(element: Element) -> str | None:
+            return self._replaced(element, path, shown)
+
+        body = markdown_of_xhtml(self._content, replace) if self._content else ""
+        rest = [self._link(digest, path) for digest in self._media if digest not in shown]
+        tasks = [task.line() for task in self._tasks if task.title and task.group not in shown]
+        note.body = "\n\n".join(part for part in (body, "\n".join(tasks), "\n\n".join(rest)) if part)
+        note.tags = self._tags
+        self._out.write_note(path, "", note)
+        self._made[str(note.created)].append((path, note.title))
+
+    def _replaced(self, element: Element, path: str, shown: set[str]) -> str | None:
+        """Write what HTML has no element for."""
+        name = str(element.tag).rpartition("}")[2]
+        if name == "en-media":
+            digest = (element.get("hash") or "").lower()
+            shown.add(digest)
+            return self._link(digest, path) if digest in self._media else "*(missing attachment)*"
+        if name == "en-todo":
+            return "[x] " if element.get("checked") == "true" else "[ ] "
+        if name == "en-crypt":
+            return "*(encrypted in Evernote)*"
+        if name == "a" and _TO_NOTE.match(element.get("href") or ""):
+            title = re.sub(r"[\[\]|]", " ", "".join(element.itertext()))
+            return f"[[{' '.join(title.split())}]]" if title.strip() else ""
+        if name == "div" and "--en-task-group:true" in (
+            style := "".join((element.get("style") or "").split())
+        ):
+            found = re.search(r"--en-id:([^;]+)", style)
+            group = found[1] if found else ""
+            shown.add(group)
+            return "\n".join(task.line().removeprefix("- ") for task in self._tasks if task.group == group)
+        return None
+
+    def _link(self, digest: str, beside: str) -> str:
+        name, mime = self._media[digest]
+        words = re.sub(r"[\[\]]", "", name)
+        return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
+
+    def settle_keys(self) -> None:
+        """Give each note its key. Of several that were made in one second the title tells them apart."""
+        for created, notes in self._made.items():
+            seen: dict[str, int] = {}
+            for path, title in notes:
+                number = seen[title] = seen.get(title, 0) + 1
+                alone = len(notes) == 1 and created != "None"
+                self._out.keys[path] = key_of(created) if alone else key_of(created, title, str(number))
+
+    def close(self) -> None:
+        """Drop an attachment that is not complete."""
+        if self._attachment is not None:
+            self._attachment.file.close()
+            self._attachment.path.unlink(missing_ok=True)
+            self._attachment = None

@@ -1,0 +1,145 @@
+"""Exports of other programs, recognised by what is in a file.
+
+To add a program, write a function that writes its entries out (`Unfolding`), and name it here.
+"""
+
+from __future__ import annotations
+
+import re
+import tarfile
+import zipfile
+from collections.abc import Callable, Generator
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.evernote import unfold_evernote
+from pknd.formats.capture.exports.joplin import unfold_joplin
+from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
+from pknd.formats.capture.exports.notion import is_notion, unfold_notion
+from pknd.formats.capture.exports.pinboard import unfold_pinboard
+from pknd.formats.capture.exports.pocket import separator_of, unfold_pocket
+from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.vault import is_notes, is_vault, unfold_vault
+from pknd.formats.capture.exports.zips import open_zip
+
+_HEAD_BYTES = 16 * 1024
+_TEXT_BYTES = 16 * 1024 * 1024
+_XML = (
+    r"\s*(?:<\?xml[^>]{0,200}>\s*)?(?:<!--.{0,500}?-->\s*)?"
+    r"(?:<!DOCTYPE[^>\[]{0,300}(?:\[.{0,2000}?\]\s*)?>\s*)?"
+)
+
+
+@value_class
+class Format:
+    """Kind of export. `place` names its program in the keys of entries, and `entry` is an entry in words."""
+
+    name: str
+    place: str
+    entry: str
+    unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
+
+
+EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote)
+JOPLIN = Format("Joplin export", "joplin", "note", unfold_joplin)
+NOTION = Format("Notion export", "notion", "page", unfold_notion)
+OBSIDIAN = Format("Obsidian vault", "obsidian", "note", unfold_vault)
+NOTES = Format("Archive of notes", "notes", "note", unfold_vault)
+PINBOARD = Format("Pinboard export", "pinboard", "bookmark", unfold_pinboard)
+POCKET = Format("Pocket export", "pocket", "bookmark", unfold_pocket)
+
+
+def _html(name: str, place: str) -> Format:
+    return Format(name, place, "bookmark", unfold_html_bookmarks)
+
+
+_BROWSER = _html("Browser bookmarks", "browser")
+# The first expression that the beginning of a text matches tells the program.
+_TEXTS = (
+    (re.compile(_XML + r"<en-export[\s>]", re.DOTALL | re.IGNORECASE), EVERNOTE),
+    (re.compile(_XML + r"<posts\s[^>]*>\s*<post\s[^>]*\bhref=", re.DOTALL), PINBOARD),
+    (
+        re.compile(r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', re.DOTALL),
+        PINBOARD,
+    ),
+    (
+        re.compile(r".{0,500}?<title>Pocket Export</title>", re.DOTALL | re.IGNORECASE),
+        _html("Pocket export", "pocket"),
+    ),
+)
+_OPML = re.compile(_XML + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
+_NETSCAPE = re.compile(r"\s*<!DOCTYPE\s+NETSCAPE-Bookmark-file-1\s*>", re.IGNORECASE)
+_OF_SERVICES = (
+    (
+        re.compile(r"<H1>Shaarli export|<TITLE>[^<]*Shaarli", re.IGNORECASE),
+        _html("Shaarli export", "shaarli"),
+    ),
+    (re.compile(r"<TITLE>Pinboard Bookmarks", re.IGNORECASE), _html("Pinboard export", "pinboard")),
+    (re.compile(r'PRIVATE="[01]" TOREAD="[01]" TAGS='), _html("linkding export", "linkding")),
+)
+
+
+def recognise(path: Path) -> Format | None:
+    """Tell which program a file was exported from; None for an ordinary file. Blocking."""
+    try:
+        with path.open("rb") as file:
+            head = file.read(_HEAD_BYTES)
+    except OSError:
+        return None
+    if head.startswith(b"PK\x03\x04"):
+        return _in_zip(path)
+    if head[257:262] == b"ustar" and re.match(rb"(?:\./)?[0-9a-f]{32}\.md\0|resources/", head[:100]):
+        return JOPLIN if _is_joplin(path) else None
+    text = head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
+    if _NETSCAPE.match(text):
+        return next((known for mark, known in _OF_SERVICES if mark.search(text)), _BROWSER)
+    if separator_of(text) is not None:
+        return POCKET
+    return next((known for mark, known in _TEXTS if mark.match(text)), None)
+
+
+def is_feed_list(path: Path) -> bool:
+    """Tell whether a file is a list of feeds (OPML); an outline without feeds is none. Blocking."""
+    try:
+        with path.open("rb") as file:
+            head = file.read(_HEAD_BYTES)
+            is_outline = _OPML.match(head.decode("utf-8-sig", "ignore")) is not None
+            return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).lower()
+    except OSError:
+        return False
+
+
+def _is_joplin(path: Path) -> bool:
+    try:
+        with tarfile.open(path, "r:") as archive:
+            member = archive.next()
+            if member is None or not member.isfile():
+                return False
+            file = archive.extractfile(member)
+            return file is not None and ("/" in member.name or b"\ntype_: " in file.read(_TEXT_BYTES))
+    except (tarfile.TarError, EOFError):
+        return False
+
+
+def _in_zip(path: Path) -> Format | None:
+    # An ordinary archive may be as odd as it likes: entries are checked when they are written out.
+    try:
+        with open_zip(path, path.name, checked=False) as archive:
+            names = archive.namelist()
+            if is_notion(names):
+                return NOTION
+            if is_vault(names):
+                return OBSIDIAN
+            tables = [name for name in names if name.lower().endswith(".csv")]
+            if tables and _is_pocket(archive, tables[0]):
+                return POCKET
+            return NOTES if is_notes(names) else None
+    except (CaptureError, RuntimeError):
+        return None
+
+
+def _is_pocket(archive: zipfile.ZipFile, table: str) -> bool:
+    with archive.open(table) as file:
+        first = file.readline(_HEAD_BYTES).decode("utf-8-sig", "ignore")
+    return separator_of(first) is not None

@@ -1,0 +1,304 @@
+"""Markdown made of the HTML in which programs for notes keep their texts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from enum import Enum
+from typing import Any
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.html import visible_text
+
+_MOST_LEVELS = 60
+"""Elements that lie deeper are read as plain text."""
+_BLOCKS = frozenset(
+    {
+        *("en-note", "html", "body", "div", "p", "section", "article", "header", "footer", "main", "aside"),
+        *("nav", "figure", "figcaption", "blockquote", "ul", "ol", "li", "dl", "dt", "dd", "pre", "hr"),
+        *("table", "thead", "tbody", "tfoot", "tr", "td", "th", "h1", "h2", "h3", "h4", "h5", "h6"),
+        *("details", "summary", "center", "form", "fieldset", "address"),
+    }
+)
+_UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
+_AROUND = {
+    **dict.fromkeys(("b", "strong"), "**"),
+    **dict.fromkeys(("i", "em", "cite"), "*"),
+    **dict.fromkeys(("s", "del", "strike"), "~~"),
+}
+_ENTITY = re.compile(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
+_DOCTYPE = re.compile(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
+_SPECIAL = re.compile(
+    r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
+)
+_SIGNS = "`*<[_"
+_SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
+_RULE = re.compile(r"[-=_*]{2,}")
+_CHECKED, _UNCHECKED = "[x] ", "[ ] "
+_BREAK = "  \n"
+
+Element = Any
+"""lxml has no types of its own."""
+Replace = Callable[[Element], str | None]
+"""Text in place of an element that only its program knows; None for an ordinary element."""
+
+
+class _Sort(Enum):
+    LINE = 1
+    PARAGRAPH = 2
+    ITEM = 3
+
+
+@value_class
+class _Block:
+    text: str
+    sort: _Sort = _Sort.PARAGRAPH
+
+
+def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
+    """Convert well-formed HTML. Its document type is ignored, with all entities that it declares."""
+    from html.entities import html5
+
+    from lxml import etree
+
+    plain = _ENTITY.sub(lambda name: html5.get(name[1] + ";", name[0].replace("&", "&amp;")), source)
+    parser = etree.XMLParser(
+        recover=True, resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True
+    )
+    root = etree.fromstring(_DOCTYPE.sub("", plain, count=1).encode("utf-8", "replace").strip(), parser)
+    if root is None or _is_cut(parser):
+        return visible_text(source)
+    return markdown_of_element(root, replace)
+
+
+def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
+    """Convert HTML as browsers read it."""
+    root = parsed_html(source)
+    return visible_text(source) if root is None else markdown_of_element(root, replace)
+
+
+def markdown_of_element(element: Element, replace: Replace = lambda _: None) -> str:
+    """Convert a part of a parsed page."""
+    return _joined(_Converter(replace).blocks(element, 0))
+
+
+def parsed_html(source: str) -> Element | None:
+    """Parse a page; None if it has no element, or countless ones within each other."""
+    from lxml import etree
+
+    if not source.strip():
+        return None
+    parser = etree.HTMLParser(encoding="utf-8", no_network=True, huge_tree=True)
+    root = etree.fromstring(source.encode("utf-8", "replace"), parser)
+    return None if _is_cut(parser) else root
+
+
+def _is_cut(parser: Element) -> bool:
+    """Whether the parser has left out what lies too deep."""
+    return any("depth" in one.message for one in parser.error_log)
+
+
+class _Converter:
+    def __init__(self, replace: Replace) -> None:
+        self._replace = replace
+
+    def blocks(self, element: Element, level: int, sort: _Sort = _Sort.PARAGRAPH) -> list[_Block]:
+        """Convert the children of an element."""
+        if level > _MOST_LEVELS:
+            return [_Block(_text("".join(element.itertext())), sort)]
+        found: list[_Block] = []
+        run = [_text(element.text)]
+
+        def end_run() -> None:
+            text = _tidy("".join(run))
+            run.clear()
+            if text.startswith((_CHECKED, _UNCHECKED)) and _name(element) != "li":
+                found.append(_Block(f"- {text}", _Sort.ITEM))
+            elif text:
+                found.append(_Block(text, _Sort.PARAGRAPH if _RULE.fullmatch(text) else sort))
+
+        for child in element:
+            name = _name(child)
+            if name and name not in _UNSEEN:
+                if (text := self._replace(child)) is not None:
+                    run.append(text)
+                elif "checkbox" in (child.get("class") or "").split():
+                    run.append(_CHECKED if "checkbox-on" in child.get("class") else _UNCHECKED)
+                elif name in _BLOCKS:
+                    end_run()
+                    found += self._block(child, name, level + 1)
+                elif any(_name(one) in _BLOCKS for one in child.iter()):
+                    end_run()
+                    found += self.blocks(child, level + 1, sort)
+                else:
+                    run.append(self._inline(child, name, level + 1))
+            run.append(_text(child.tail))
+        end_run()
+        return found
+
+    def _block(self, element: Element, name: str, level: int) -> list[_Block]:
+        if name in ("ul", "ol"):
+            return self._list(element, level, is_numbered=name == "ol")
+        if name == "table":
+            return self._table(element, level)
+        if name == "pre" or "-en-codeblock:true" in _style(element):
+            return [_Block(_fenced(_code(element)))]
+        if name == "hr":
+            return [_Block("---")]
+        if name[0] == "h" and name[1:].isdigit():
+            text = " ".join(_joined(self.blocks(element, level)).split())
+            return [_Block(f"{'#' * int(name[1])} {text}")] if text else []
+        if name == "blockquote":
+            text = _joined(self.blocks(element, level))
+            return [_Block("\n".join(f"> {line}".rstrip() for line in text.splitlines()))] if text else []
+        if name == "div":
+            # An editor's lines; an empty one parts paragraphs.
+            return self.blocks(element, level, _Sort.LINE) or [_Block("")]
+        return self.blocks(element, level)
+
+    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[_Block]:
+        has_boxes = "--en-todo:true" in _style(element)
+        lines: list[str] = []
+        number, mark = 0, ""
+        for child in element:
+            name = _name(child)
+            if not name:
+                continue
+            if name in ("ul", "ol") and lines:
+                # Evernote has an inner list beside the entry that it belongs to.
+                inner = _joined(self._list(child, level + 1, is_numbered=name == "ol"))
+                lines.append(_indented(inner, " " * len(mark)))
+                continue
+            number += 1
+            mark = f"{number}. " if is_numbered else "- "
+            text = _joined(self.blocks(child, level + 1, _Sort.LINE))
+            if has_boxes:
+                text = (_CHECKED if "--en-checked:true" in _style(child) else _UNCHECKED) + text
+            if text:
+                lines.append(mark + _indented(text, " " * len(mark)).lstrip())
+        return [_Block("\n".join(lines), _Sort.ITEM)] if lines else []
+
+    def _table(self, element: Element, level: int) -> list[_Block]:
+        rows = [
+            [cell for cell in row if _name(cell) in ("td", "th")]
+            for row in element.iter()
+            if _name(row) == "tr" and next(row.iterancestors("table"), None) is element
+        ]
+        rows = [row for row in rows if row]
+        if not rows:
+            return self.blocks(element, level)
+        width = max(map(len, rows))
+        if width == 1:
+            return [block for [cell] in rows for block in self.blocks(cell, level + 1)]
+        lines = []
+        for row in rows:
+            cells = [_joined(self.blocks(cell, level + 1, _Sort.LINE)).replace("|", "\\|") for cell in row]
+            cells = [re.sub(r"\s*\n\s*", "<br>", cell) for cell in cells]
+            lines.append(f"| {' | '.join(cells + [''] * (width - len(cells)))} |")
+        lines.insert(1, "|" + " --- |" * width)
+        return [_Block("\n".join(lines))]
+
+    def _inline(self, element: Element, name: str, level: int) -> str:
+        if name == "br":
+            return _BREAK
+        if name == "img":
+            source, words = element.get("src") or "", _text(element.get("alt"))
+            return f"![{words}]({_target(source)})" if source and not source.startswith("data:") else words
+        if name == "input":
+            is_box = element.get("type") == "checkbox"
+            return (_UNCHECKED if element.get("checked") is None else _CHECKED) if is_box else ""
+        if name in ("code", "tt", "kbd", "samp"):
+            text = " ".join("".join(element.itertext()).split())
+            return f"`{text}`" if text and "`" not in text else text
+        if level > _MOST_LEVELS:
+            return _text("".join(element.itertext()))
+        text = "".join(self._parts(element, level))
+        if name == "a" and (target := element.get("href")):
+            return _around(text, "[", f"]({_target(target)})")
+        mark = _AROUND.get(name)
+        return text if mark is None or mark in text else _around(text, mark, mark)
+
+    def _parts(self, element: Element, level: int) -> Iterator[str]:
+        yield _text(element.text)
+        for child in element:
+            name = _name(child)
+            if name and name not in _UNSEEN:
+                said = self._replace(child)
+                yield self._inline(child, name, level + 1) if said is None else said
+            yield _text(child.tail)
+
+
+def _name(element: Element) -> str:
+    """The name of an element; empty for comments and the like."""
+    tag = element.tag
+    return tag.rpartition("}")[2].lower() if isinstance(tag, str) else ""
+
+
+def _style(element: Element) -> str:
+    return "".join((element.get("style") or "").split())
+
+
+def _text(text: str | None) -> str:
+    """Text of a page, in which no sign means anything to Markdown."""
+    if not text:
+        return ""
+    plain = _SPACES.sub(" ", text)
+    if not any(sign in plain for sign in _SIGNS):
+        return plain
+    return _SPECIAL.sub(r"\\\g<0>", plain)
+
+
+def _tidy(text: str) -> str:
+    if "\n" not in text and "  " not in text:
+        return text.strip()
+    lines = [" ".join(filter(None, line.split(" "))) for line in text.split("\n")]
+    return _BREAK.join(lines).strip()
+
+
+def _target(href: str) -> str:
+    href = href.strip()
+    return f"<{href}>" if re.search(r"[\s()]", href) and not re.search(r"[<>\n]", href) else href
+
+
+def _around(text: str, begin: str, end: str) -> str:
+    """Put marks around a text, within the spaces at its ends."""
+    bare = text.strip()
+    if not bare:
+        return text
+    at = text.index(bare)
+    return f"{text[:at]}{begin}{bare}{end}{text[at + len(bare) :]}"
+
+
+def _code(element: Element) -> str:
+    """The lines of a program; editors have a `div` for each."""
+    lines = [child for child in element if _name(child) == "div"]
+    if lines:
+        return "\n".join("".join(line.itertext()).rstrip("\n") for line in lines)
+    for line_end in element.iter("br"):
+        line_end.tail = "\n" + (line_end.tail or "")
+    return "".join(element.itertext()).strip("\n")
+
+
+def _fenced(code: str) -> str:
+    fence = "```"
+    while fence in code:
+        fence += "`"
+    return f"{fence}\n{code}\n{fence}"
+
+
+def _indented(text: str, indent: str) -> str:
+    return "\n".join(indent + line if line else line for line in text.split("\n"))
+
+
+def _joined(blocks: Sequence[_Block]) -> str:
+    """Join blocks: lines and entries of lists stay together, all else is parted by a blank line."""
+    parts: list[str] = []
+    before: _Block | None = None
+    for block in blocks:
+        if block.text and before is not None:
+            is_near = block.sort is before.sort and before.text != ""
+            between = {_Sort.LINE: _BREAK, _Sort.ITEM: "\n"}.get(block.sort, "\n\n") if is_near else "\n\n"
+            parts.append(between if parts else "")
+        parts.append(block.text)
+        before = block
+    return "".join(parts).strip()

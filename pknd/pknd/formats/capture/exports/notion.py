@@ -1,0 +1,143 @@
+"""Notion's exports: a zip, or zips in a zip, with a page a file in Markdown or HTML, and databases as tables.
+
+Notion adds an id to the names of pages. The id is their key, and the names are cleaned, also in links.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Generator
+from contextlib import ExitStack
+from pathlib import Path, PurePosixPath
+from posixpath import dirname, join, normpath
+from urllib.parse import unquote
+
+from pknd.formats.capture.exports.html_markdown import (
+    Element,
+    markdown_of_element,
+    markdown_of_html,
+    parsed_html,
+)
+from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
+from pknd.formats.capture.exports.zips import copy_entry, is_file, open_zip, read_entry
+
+_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
+_EXPORT = re.compile(r"Export-[0-9a-f-]{36}|Private & Shared", re.IGNORECASE)
+_LINK = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
+_PAGE = re.compile(r"https?://(?:www\.)?notion\.so/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
+_PAGES = (".md", ".html")
+_TEXT_BYTES = 64 * 1024 * 1024
+
+
+def is_notion(names: list[str]) -> bool:
+    """Whether a zip with these entries is an export of Notion."""
+    files = [name for name in names if not name.endswith("/")]
+    if files and all(re.search(r"ExportBlock-[^/]+\.zip$", name) for name in files):
+        return True
+    return any(_ID.search(name) and name.lower().endswith((*_PAGES, ".csv")) for name in files)
+
+
+def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out pages, tables and attachments; yields how many pages there are so far."""
+    with ExitStack() as opened:
+        archives = [opened.enter_context(open_zip(path, out.name))]
+        for number, entry in enumerate(archives[0].infolist()):
+            if entry.filename.lower().endswith(".zip") and "ExportBlock-" in entry.filename:
+                inner = out.folder / f".part-{number}"
+                opened.callback(inner.unlink, missing_ok=True)
+                with inner.open("xb") as file:
+                    copy_entry(archives[0], entry, file, out)
+                archives.append(opened.enter_context(open_zip(inner, entry.filename)))
+        entries = [
+            (archive, entry)
+            for archive in archives
+            for entry in archive.infolist()
+            if is_file(entry) and _is_wanted(entry.filename)
+        ]
+        names = {entry.filename for _, entry in entries}
+        paths: dict[str, str] = {}
+        for _, entry in entries:
+            # A database has one table as it was shown, and one with all rows.
+            if f"{entry.filename.removesuffix('.csv')}_all.csv" not in names:
+                paths[entry.filename] = _place(entry.filename, out)
+        pages = {found[1]: path for name, path in paths.items() if (found := _ID.search(name))}
+        for archive, entry in entries:
+            name = entry.filename
+            if name not in paths:
+                continue
+            if name.lower().endswith(_PAGES):
+                text = read_entry(archive, entry, out.name, most_bytes=_TEXT_BYTES).decode("utf-8", "replace")
+                text = _page_in_html(text) if name.lower().endswith(".html") else text
+                out.write(paths[name], _key(name), _relinked(text, name, paths, pages).encode())
+                out.notes += 1
+                yield out.notes
+            else:
+                with out.create(paths[name], _key(name)) as file:
+                    copy_entry(archive, entry, file, out)
+
+
+def _is_wanted(name: str) -> bool:
+    parts = PurePosixPath(name).parts
+    return (
+        not any(part.startswith((".", "__MACOSX")) for part in parts)
+        and parts[-1] != "index.html"
+        and not parts[-1].startswith("ExportBlock-")
+    )
+
+
+def _place(name: str, out: Unfolding) -> str:
+    *folders, last = PurePosixPath(name).parts
+    plain = [_ID.sub("", folder) for folder in folders if not _EXPORT.fullmatch(folder)]
+    file = PurePosixPath(_ID.sub("", last).replace("_all.csv", ".csv"))
+    suffix = ".md" if file.suffix == ".html" else file.suffix
+    return out.place(plain, file.stem or "Untitled", suffix)
+
+
+def _key(name: str) -> str:
+    found = _ID.search(name)
+    return key_of(name) if found is None else found[1]
+
+
+def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]) -> str:
+    """Write links to the new names of pages and attachments."""
+
+    def replaced(link: re.Match[str]) -> str:
+        target = link[1]
+        if (page := _PAGE.match(target)) is not None:
+            found = pages.get(page[1])
+        elif "://" in target:
+            return link[0]
+        else:
+            plain = unquote(target.partition("#")[0])
+            found = paths.get(normpath(join(dirname(name), plain)))
+        return link[0] if found is None else f"]({href(found, paths[name])})"
+
+    return _LINK.sub(replaced, text)
+
+
+def _page_in_html(source: str) -> str:
+    """Write a page as Notion does in Markdown: the title, a line for each property, the text."""
+    root = parsed_html(source)
+    body = None if root is None else _first(root, "div", "page-body")
+    if root is None or body is None:
+        return markdown_of_html(source)
+    title = _first(root, "h1", "page-title")
+    lines = []
+    for row in root.iter("tr"):
+        if "property-row" in (row.get("class") or ""):
+            cells = [_words(cell) for cell in row if cell.tag in ("th", "td")]
+            if len(cells) == 2 and all(cells):
+                lines.append(f"{cells[0]}: {cells[1]}")
+    parts = ("" if title is None else f"# {_words(title)}", "\n".join(lines), markdown_of_element(body))
+    return "\n\n".join(part for part in parts if part) + "\n"
+
+
+def _first(root: Element, tag: str, kind: str) -> Element | None:
+    return next((one for one in root.iter(tag) if kind in (one.get("class") or "").split()), None)
+
+
+def _words(element: Element) -> str:
+    """The text of a field; several values are parted by commas."""
+    values = [one for one in element.iter("span") if "selected-value" in (one.get("class") or "")]
+    texts = ["".join(one.itertext()) for one in values or [element]]
+    return ", ".join(" ".join(text.split()) for text in texts).removeprefix("@")

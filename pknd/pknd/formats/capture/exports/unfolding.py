@@ -1,0 +1,175 @@
+"""Folder that an export is written out into: notes with front matter, and attachments beside them.
+
+The files are imported like those of any folder. Each has a key, by which a newer export continues its item.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from hashlib import blake2b
+from pathlib import Path, PurePosixPath
+from typing import IO
+
+from pkn_protocol.control.work import FailedFile
+from pknd.formats.capture.captured import CaptureError
+
+MOST_ENTRIES = 1_000_000
+"""Of one export; a folder may have as many files."""
+_NAME_BYTES = 180
+"""File systems take 255, and a number and a suffix may follow."""
+_ROOM_STEP = 64 * 1024 * 1024
+"""After so many bytes the room on the volume is checked again."""
+_NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
+_NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+@dataclass(slots=True)
+class Note:
+    """Entry of an export, as its front matter says it.
+
+    `created` is in ms. `held_back` is the field by which its program keeps it private, as in `shared: no`.
+    """
+
+    title: str
+    body: str = ""
+    created: int | None = None
+    tags: Sequence[str] = ()
+    url: str | None = None
+    kind: str | None = None
+    aliases: Sequence[str] = ()
+    held_back: tuple[str, str] | None = None
+
+
+@dataclass(slots=True)
+class Unfolding:
+    """Writer of one export's entries below `folder`.
+
+    `keys` has the key of each file by its path in the folder. `check_room` raises DomainError if the volume
+    has no room for so many bytes. `problems` are entries that could not be read; `remarks` are for the user.
+    """
+
+    folder: Path
+    name: str
+    check_room: Callable[[int], None]
+    keys: dict[str, str] = field(default_factory=dict)
+    problems: list[FailedFile] = field(default_factory=list)
+    remarks: list[str] = field(default_factory=list)
+    notes: int = 0
+    _taken: dict[str, int] = field(default_factory=dict)
+    _unchecked: int = _ROOM_STEP
+
+    def place(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
+        """Choose a free path for a file, made of names that any file system takes."""
+        parts = [part for one in folders if (part := file_name(one))]
+        stem = file_name(name) or "Untitled"
+        path = "/".join((*parts, stem))
+        taken = f"{path}{suffix}".casefold()
+        number = self._taken.get(taken, 0)
+        self._taken[taken] = number + 1
+        if not number:
+            return path + suffix
+        if not suffix:
+            suffix = PurePosixPath(path).suffix
+            path = path.removesuffix(suffix)
+        return self.place(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
+
+    def write_note(self, path: str, key: str, note: Note) -> None:
+        """Write a note to a path that `place` gave."""
+        self.write(path, key, note_text(note).encode("utf-8", "replace"))
+        self.notes += 1
+
+    def write(self, path: str, key: str, data: bytes) -> None:
+        """Write a whole file."""
+        with self.create(path, key) as file:
+            self.spend(len(data))
+            file.write(data)
+
+    def create(self, path: str, key: str) -> IO[bytes]:
+        """Open a new file. Call `spend` before each write.
+
+        Raises:
+            CaptureError: the export has too many entries.
+        """
+        if len(self.keys) >= MOST_ENTRIES:
+            raise CaptureError(
+                "too-large", f"{self.name} has more than {MOST_ENTRIES:,} entries", "export it in parts"
+            )
+        target = self.folder / path
+        if not target.parent.is_dir():
+            target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self.keys[path] = key
+        return target.open("xb")
+
+    def spend(self, size: int) -> None:
+        """Check the room on the volume from time to time.
+
+        Raises:
+            DomainError: it would be full.
+        """
+        self._unchecked += size
+        if self._unchecked >= _ROOM_STEP:
+            # Each file is copied into the store afterwards.
+            self.check_room(2 * self._unchecked)
+            self._unchecked = 0
+
+    def failed(self, entry: str, problem: str) -> None:
+        """Note an entry that cannot be read; the others are imported."""
+        self.problems.append(FailedFile(f"{self.name}/{entry}", problem))
+
+
+def note_text(note: Note) -> str:
+    """Write a note in Markdown with front matter."""
+    fields = [f"title: {_quoted(note.title)}"] if note.title.strip() else []
+    if note.created is not None:
+        fields.append(f"created: {_moment(note.created)}")
+    if note.tags:
+        fields.append(f"tags: [{', '.join(map(_quoted, dict.fromkeys(note.tags)))}]")
+    if note.url:
+        fields.append(f"url: {_quoted(note.url)}")
+    if note.kind:
+        fields.append(f"kind: {note.kind}")
+    if note.aliases:
+        fields.append(f"aliases: [{', '.join(map(_quoted, note.aliases))}]")
+    if note.held_back is not None:
+        fields.append(f"{note.held_back[0]}: {_quoted(note.held_back[1])}")
+    return "\n".join(("---", *fields, "---", note.body.strip("\n"), ""))
+
+
+def _quoted(text: str) -> str:
+    # Joiners belong to emoji and to Persian words.
+    plain = "".join(char if char.isprintable() or char in "\u200c\u200d" else " " for char in text)
+    return json.dumps(" ".join(plain.split()), ensure_ascii=False)
+
+
+def _moment(ms: int) -> str:
+    try:
+        return (_EPOCH + timedelta(milliseconds=ms)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    except OverflowError:
+        return ""
+
+
+def file_name(text: str) -> str:
+    """Make a name for a file or folder: visible, in one folder, and not too long."""
+    plain = " ".join(_NOT_IN_NAMES.sub("-", text).split()).lstrip(". ")
+    data = plain.encode("utf-8", "replace")
+    if len(data) <= _NAME_BYTES:
+        return data.decode("utf-8").rstrip(". ")
+    end = PurePosixPath(plain).suffix.encode("utf-8", "replace")[:16]
+    return (data[: _NAME_BYTES - len(end)] + end).decode("utf-8", "ignore")
+
+
+def href(path: str, beside: str) -> str:
+    """Write a link from the file `beside` to the file `path`, both in the folder, as Markdown has it."""
+    relative = os.path.relpath(path, os.path.dirname(beside) or ".")  # noqa: PTH120
+    return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
+
+
+def key_of(*parts: str) -> str:
+    """Make a key of whatever identifies an entry."""
+    return blake2b("\0".join(parts).encode("utf-8", "replace"), digest_size=16).hexdigest()

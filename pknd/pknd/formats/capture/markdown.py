@@ -1,0 +1,55 @@
+"""Markdown: its fields, its title, and the text that becomes the payload."""
+
+from __future__ import annotations
+
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.fields import flat
+from pknd.formats.capture.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
+from pknd.formats.capture.hashtags import hashtags
+from pknd.formats.capture.headings import heading_of
+from pknd.formats.capture.links import links_of
+from pknd.formats.capture.stated_fields import stated
+
+__all__ = ["capture_markdown", "heading_of"]
+
+
+def capture_markdown(text: str, *, fallback_title: str, name: str | None = None) -> Captured:
+    """Read Markdown, with front matter or properties where it has some.
+
+    Fields that pkn does not use stay in the file alone.
+    """
+    front = read_front_matter(text)
+    body = front.body
+    said = stated(front, hashtags(body))
+    heading = heading_of(body)
+    data = body.encode("utf-8")
+    readers = said.readers
+    return Captured(
+        kind=said.kind,
+        title=said.title or heading or fallback_title,
+        media_type="text/markdown",
+        text=body,
+        excerpt=body[front.begin :] if front.begin else None,
+        data=data,
+        size=len(data),
+        name=name,
+        tags=said.tags,
+        lang=said.lang,
+        audience=readers.audience,
+        dated=said.dated,
+        url=said.url,
+        # Front matter shows pictures and names notes, too.
+        links=_exported_links(front) if front.is_exported else links_of(text),
+        stated_title=said.title,
+        heading=heading or None,
+        aliases=said.aliases,
+        audience_reason=readers.reason,
+        circle=readers.circle,
+        warnings=(readers.warning, *said.warnings) if readers.warning else said.warnings,
+    )
+
+
+def _exported_links(front: FrontMatter) -> tuple[str, ...]:
+    """List the links of an exported text; the id in its fields is not one."""
+    named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]
+    return tuple(dict.fromkeys((*named, *links_of(front.body))))

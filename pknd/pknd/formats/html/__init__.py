@@ -1,0 +1,1 @@
+"""Texts as safe HTML, for the page and for exports."""

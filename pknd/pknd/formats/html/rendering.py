@@ -1,0 +1,237 @@
+"""Texts as HTML, rendered in a process of its own: `python -m pknd.formats.html.rendering`.
+
+A note of ten kilobytes can keep a renderer busy for a minute, by chance or on purpose. So the daemon waits a
+limited time, ends the process, and shows the text as it was written. What comes out is not safe yet:
+`pknd.formats.html.texts` cleans it. A message is a length (4 bytes, big-endian) and so many bytes.
+"""
+
+from __future__ import annotations
+
+import html
+import json
+import re
+import sys
+from collections.abc import Sequence
+from typing import Any, BinaryIO
+
+from latex2mathml.converter import convert
+from markdown_it import MarkdownIt
+from markdown_it.renderer import RendererHTML
+from markdown_it.rules_core import StateCore
+from markdown_it.rules_inline import StateInline
+from markdown_it.token import Token
+from markdown_it.utils import EnvType, OptionsDict
+from mdit_py_plugins.anchors.index import anchors_plugin, slugify
+from mdit_py_plugins.deflist import deflist_plugin
+from mdit_py_plugins.dollarmath import dollarmath_plugin
+from mdit_py_plugins.footnote import footnote_plugin
+from mdit_py_plugins.front_matter import front_matter_plugin
+from mdit_py_plugins.gfm_autolink import gfm_autolink_plugin
+from pygments import highlight
+from pygments.formatters import HtmlFormatter
+from pygments.lexers import get_lexer_by_name
+from pygments.util import ClassNotFound
+
+from pknd.formats.html.renderer import HEAD, as_written
+from pknd.formats.html.texts import CODE, WEB, WIDE
+
+_MOST_CODE_CHARS = 100_000
+_MOST_FORMULA_CHARS = 2_000
+_WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
+_WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
+_MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
+_CALLOUT = re.compile(r"\[!(\w+)\][+-]?(.*)")
+_SCROLLING = f'<div class="{WIDE}" tabindex="0">'
+
+
+def markdown_html(text: str, title: str = "") -> str:
+    """Render a Markdown text; its links are as they were written."""
+    tokens = _MARKDOWN.parse(text)
+    at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
+    if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
+        heading = tokens[at + 1].content
+        if " ".join(heading.split()).casefold() == " ".join(title.split()).casefold():
+            del tokens[at : at + 3]
+    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}))
+
+
+def serve(requests: BinaryIO, replies: BinaryIO) -> None:
+    """Render until there is nothing more."""
+    while len(head := requests.read(HEAD.size)) == HEAD.size:
+        text, title = json.loads(requests.read(*HEAD.unpack(head)))
+        try:
+            answer = markdown_html(text, title)
+        except Exception:
+            # A text that a library stumbles over is still a text.
+            answer = as_written(text)
+        data = answer.encode("utf-8", "replace")
+        replies.write(HEAD.pack(len(data)) + data)
+        replies.flush()
+
+
+def _coloured(code: str, language: str | None) -> str:
+    if language and len(code) <= _MOST_CODE_CHARS:
+        try:
+            lexer = get_lexer_by_name(language, stripnl=False)
+        except ClassNotFound:
+            return html.escape(code)
+        return str(highlight(code, lexer, HtmlFormatter(nowrap=True, classprefix=CODE)))
+    return html.escape(code)
+
+
+def _fence(
+    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+) -> str:
+    token = tokens[number]
+    language = token.info.strip().split(maxsplit=1)[0] if token.info.strip() else None
+    return f"<pre><code>{_coloured(token.content, language)}</code></pre>\n"
+
+
+def _image(
+    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+) -> str:
+    """A picture in the web is not loaded: its owner would learn who reads the text."""
+    token = tokens[number]
+    source = html.escape(str(token.attrs.get("src", "")))
+    shown = html.escape(self.renderInlineAsText(token.children or [], options, env))
+    if WEB.match(source):
+        return f'<a href="{source}">{shown or source}</a>'
+    return f'<img src="{source}" alt="{shown}">'
+
+
+def _wiki_link(state: StateInline, silent: bool) -> bool:
+    """`[[Name]]`, `[[Name|shown]]` and `![[picture.png]]`, as programs for notes write them."""
+    found = _WIKI.match(state.src, state.pos)
+    if found is None:
+        return False
+    if not silent:
+        target, _, shown = found[2].partition("|")
+        token = state.push("wiki_link", "", 0)
+        token.content = shown.strip() or target.strip()
+        token.meta = {"target": f"[[{found[2]}]]", "embedded": bool(found[1])}
+    state.pos = found.end()
+    return True
+
+
+def _wiki(
+    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+) -> str:
+    token = tokens[number]
+    target, shown = html.escape(token.meta["target"]), html.escape(token.content)
+    name = token.meta["target"][2:-2].partition("|")[0]
+    if name.startswith("#"):
+        return f'<a href="#{html.escape(slugify(name))}">{shown.removeprefix("#")}</a>'
+    if token.meta["embedded"]:
+        if size := _WIKI_SIZE.fullmatch(shown):
+            return f'<img src="{target}" alt="{html.escape(name)}" width="{size[1]}">'
+        return f'<img src="{target}" alt="{shown}">'
+    return f'<a href="{target}">{shown}</a>'
+
+
+def _marked(state: StateInline, silent: bool) -> bool:
+    """Read `==highlighted words==`. In `a==b==c` the signs are comparisons."""
+    found = _MARKED.match(state.src, state.pos, state.posMax)
+    before = state.src[max(state.pos - 1, 0) : state.pos]
+    if found is None or (before.isascii() and before.isalnum()):
+        return False
+    if not silent:
+        end = state.posMax
+        state.pos, state.posMax = found.span(1)
+        state.push("mark_open", "mark", 1)
+        state.md.inline.tokenize(state)
+        state.push("mark_close", "mark", -1)
+        state.posMax = end
+    state.pos = found.end()
+    return True
+
+
+def _callouts(state: StateCore) -> None:
+    """Turn `[!note] Title` at the start of a quotation into its first line."""
+    for quotation, text in zip(state.tokens, state.tokens[2:], strict=False):
+        is_start = quotation.type == "blockquote_open" and text.type == "inline"
+        if is_start and (found := _CALLOUT.match(text.content)):
+            title = found[2].strip() or found[1].capitalize()
+            text.content = f"<strong>{title}</strong><br>{text.content[found.end() :]}"
+
+
+def _captions(state: StateCore) -> None:
+    """Caption a picture that is a paragraph of its own: by its title, or by a description of several words.
+
+    One word is mostly the name of its file.
+    """
+    for start, text, end in zip(state.tokens, state.tokens[1:], state.tokens[2:], strict=False):
+        if start.type != "paragraph_open" or start.hidden or not text.children:
+            continue
+        picture, *others = text.children
+        if others or picture.type != "image" or WEB.match(str(picture.attrs["src"])):
+            continue
+        if title := picture.attrs.get("title"):
+            caption = [Token("text", "", 0, content=str(title))]
+        elif " " in picture.content.strip():
+            caption, picture.children = picture.children or [], []
+        else:
+            continue
+        start.tag = end.tag = "figure"
+        text.children += [
+            Token("caption_open", "figcaption", 1),
+            *caption,
+            Token("caption_close", "figcaption", -1),
+        ]
+
+
+def _alignments(state: StateCore) -> None:
+    """Align columns by an attribute, since the page allows no inline style."""
+    for token in state.tokens:
+        if token.type in ("th_open", "td_open") and (style := token.attrs.pop("style", None)):
+            token.attrs["align"] = str(style).removeprefix("text-align:")
+
+
+def _block_formula(
+    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+) -> str:
+    return f"{_SCROLLING}{_formula(tokens[number].content.strip(), {'display_mode': True})}</div>\n"
+
+
+def _formula(content: str, options: dict[str, Any]) -> str:
+    """A formula as MathML, which browsers draw by themselves; as it was written where it cannot be read."""
+    if len(content) <= _MOST_FORMULA_CHARS:
+        try:
+            return str(convert(content, display="block" if options["display_mode"] else "inline"))
+        except Exception:  # noqa: S110 - the parser raises whatever it stumbles over
+            pass
+    return f"<code>{html.escape(content)}</code>"
+
+
+def _markdown() -> MarkdownIt:
+    markdown = MarkdownIt("commonmark", {"html": True, "tasklists": True}).enable(["table", "strikethrough"])
+    for plugin in (
+        front_matter_plugin,
+        footnote_plugin,
+        deflist_plugin,
+        gfm_autolink_plugin,
+    ):
+        markdown.use(plugin)
+    markdown.use(
+        dollarmath_plugin, renderer=_formula, double_inline=True, allow_space=False, allow_digits=False
+    )
+    markdown.inline.ruler.before("link", "wiki_link", _wiki_link)
+    markdown.inline.ruler.before("emphasis", "marked", _marked)
+    markdown.core.ruler.before("inline", "callouts", _callouts)
+    markdown.core.ruler.push("captions", _captions)
+    markdown.core.ruler.push("alignments", _alignments)
+    markdown.use(anchors_plugin, max_level=6)
+    for name in ("math_block", "math_inline_double"):
+        markdown.add_render_rule(name, _block_formula)
+    markdown.add_render_rule("wiki_link", _wiki)
+    markdown.add_render_rule("table_open", lambda *_: f"{_SCROLLING}<table>")
+    markdown.add_render_rule("table_close", lambda *_: "</table></div>")
+    markdown.add_render_rule("fence", _fence)
+    markdown.add_render_rule("image", _image)
+    return markdown
+
+
+_MARKDOWN = _markdown()
+
+
+if __name__ == "__main__":
+    serve(sys.stdin.buffer, sys.stdout.buffer)

@@ -1,0 +1,79 @@
+"""Failure of a fetch, in words for the user and with facts for the caller."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from email.utils import parsedate_to_datetime
+from http import HTTPStatus
+
+import aiohttp
+
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
+
+TOO_NEAR = "private-address"
+"""Code of an address of the internet that leads into a private network."""
+_MOST_RETRY_SECONDS = 30 * 24 * 3600
+"""A server that asks for a longer pause has the wrong date."""
+
+
+class FetchError(DomainError):
+    """An address that gave no usable answer.
+
+    `status` is the HTTP status, None where there was no answer. `retry_after`: seconds that the server asks
+    for before the next try.
+    """
+
+    def __init__(
+        self,
+        code: str,
+        message: str,
+        hint: str = "",
+        *,
+        status: int | None = None,
+        retry_after: int | None = None,
+    ) -> None:
+        super().__init__(code, message, hint)
+        self.status = status
+        self.retry_after = retry_after
+
+
+def refused(host: str, response: aiohttp.ClientResponse) -> FetchError:
+    """Describe an answer with a status that brings no content."""
+    status = response.status
+    # The server's own words for a status are not shown.
+    name = next((f"{known.value} {known.phrase}" for known in HTTPStatus if known == status), str(status))
+    return FetchError(
+        ErrorCode.UNREACHABLE,
+        f'{host} answered "{name}"',
+        "check the address" if status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else "",
+        status=status,
+        retry_after=_retry_after(response.headers.get("Retry-After", ""), response.headers.get("Date", "")),
+    )
+
+
+def broken(host: str, error: Exception) -> FetchError:
+    """Describe a connection that failed."""
+    if isinstance(error, aiohttp.ClientConnectorDNSError):
+        return FetchError(ErrorCode.UNREACHABLE, f"the name {host} was not found", "check the address")
+    if isinstance(error, aiohttp.ClientConnectorCertificateError | ssl.CertificateError):
+        return FetchError(ErrorCode.UNREACHABLE, f"the certificate of {host} is not valid")
+    if isinstance(error, aiohttp.ClientSSLError | ssl.SSLError):
+        return FetchError(ErrorCode.UNREACHABLE, f"no encrypted connection to {host} is possible")
+    if isinstance(error, aiohttp.ClientConnectorError):
+        return FetchError(ErrorCode.UNREACHABLE, f"{host} does not accept a connection")
+    if isinstance(error, asyncio.TimeoutError):
+        return FetchError(ErrorCode.TIMED_OUT, f"{host} does not answer")
+    return FetchError(ErrorCode.UNREACHABLE, f"{host} broke off its answer or sent a damaged one")
+
+
+def _retry_after(value: str, date: str) -> int | None:
+    """Read seconds, or a date that counts from the date of the same answer."""
+    if value.strip().isascii() and value.strip().isdigit():
+        return min(int(value.strip()[:9]), _MOST_RETRY_SECONDS)
+    try:
+        seconds = (parsedate_to_datetime(value) - parsedate_to_datetime(date)).total_seconds()
+    except (TypeError, ValueError, OverflowError):
+        return None
+    return min(max(round(seconds), 0), _MOST_RETRY_SECONDS)

@@ -1,0 +1,46 @@
+"""Reader of feeds, which are parsed by a process that can do nothing else."""
+
+from __future__ import annotations
+
+import sys
+
+from pknd.formats.capture.changes import reader_of
+from pknd.formats.capture.encodings import decode_page
+from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
+from pknd.formats.media.reader import MediaReader
+
+
+class FeedReader:
+    """Both readings block for up to 25 seconds, so they are for a thread."""
+
+    def __init__(self) -> None:
+        self._reader = MediaReader(
+            command=(sys.executable, "-P", "-m", "pknd.formats.media.process", "feeds")
+        )
+
+    def feed(
+        self, data: bytes, address: str, media_type: str, charset: str | None = None
+    ) -> FeedFacts | None:
+        """Read a feed or a page that names feeds; None where neither can be read. `charset` is what the
+        server says."""
+        request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
+        answer = self._ask(request, decode_page(data, charset).encode("utf-8", "replace"))
+        try:
+            return unpacked_feed(answer) if answer else None
+        except ValueError:
+            return None
+
+    def feeds_in(self, data: bytes) -> list[ListedFeed] | None:
+        """Read an OPML file; None where it is none."""
+        answer = self._ask({"do": "list"}, decode_page(data, None).encode("utf-8", "replace"))
+        try:
+            return unpacked_list(answer) if answer else None
+        except ValueError:
+            return None
+
+    def close(self) -> None:
+        """End the process."""
+        self._reader.close()
+
+    def _ask(self, request: dict[str, object], data: bytes) -> bytes | None:
+        return self._reader.ask({**request, "size": len(data)}, reader_of(data), len(data))

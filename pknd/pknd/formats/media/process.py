@@ -1,0 +1,157 @@
+"""A process that reads pictures, recordings, films and PDFs: `python -m pknd.formats.media.process`.
+
+With the argument `feeds` or `articles` it reads feeds or web pages instead, by other libraries.
+
+Such files come from others, and the libraries that read them have had faults that let a file run code. So
+they run here, with no more than the bytes of one file. Once it has begun, the process can open no file and no
+socket: its limit of open files is zero. It has at most 512 MiB and 20 seconds a file, and no environment.
+
+A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon asks (`A`, JSON) for
+`facts` or a `small` picture. The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and
+gets them (`B`), until it is done (`D`).
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import resource
+import signal
+import struct
+import sys
+from collections.abc import Callable
+from typing import IO, Any, BinaryIO
+
+ASK, READ, BYTES, DONE = b"A", b"R", b"B", b"D"
+HEAD = struct.Struct(">cI")
+PART = struct.Struct(">QI")
+MEMORY_BYTES = 512 * 1024 * 1024
+SECONDS = 20
+MOST_READ_BYTES = 1024 * 1024
+_BUFFER_BYTES = 64 * 1024
+
+
+def receive(source: BinaryIO) -> tuple[bytes, bytes]:
+    """Read a message: its letter and its bytes.
+
+    Raises:
+        EOFError: the other side is gone.
+    """
+    head = source.read(HEAD.size)
+    if len(head) < HEAD.size:
+        raise EOFError
+    letter, length = HEAD.unpack(head)
+    data = source.read(length)
+    if len(data) < length:
+        raise EOFError
+    return letter, data
+
+
+def send(target: IO[bytes], letter: bytes, data: bytes) -> None:
+    target.write(HEAD.pack(letter, len(data)) + data)
+    target.flush()
+
+
+class _Far(io.RawIOBase):
+    """A file that the daemon reads for this process."""
+
+    def __init__(self, requests: BinaryIO, replies: BinaryIO, size: int) -> None:
+        self._requests = requests
+        self._replies = replies
+        self._size = size
+        self._at = 0
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        at = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._at, io.SEEK_END: self._size}[whence]
+        if at < 0:
+            raise OSError("a place before the first byte")
+        self._at = at
+        return at
+
+    def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
+        count = min(len(buffer), self._size - self._at, MOST_READ_BYTES)
+        if count <= 0:
+            return 0
+        send(self._replies, READ, PART.pack(self._at, count))
+        _, data = receive(self._requests)
+        buffer[: len(data)] = data
+        self._at += len(data)
+        return len(data)
+
+
+def serve(requests: BinaryIO, replies: BinaryIO, formats: str = "media") -> None:
+    """Answer until there is nothing more."""
+    answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
+    _confine()
+    while True:
+        _, data = receive(requests)
+        asked = json.loads(data)
+        # The default action of the alarm ends the process, whatever it does.
+        signal.alarm(SECONDS)
+        file = io.BufferedReader(_Far(requests, replies, asked["size"]), _BUFFER_BYTES)
+        try:
+            answer = answered[asked["do"]](file, asked)
+        except EOFError:
+            raise
+        # The libraries raise whatever a damaged file makes them raise.
+        except Exception:
+            answer = b""
+        signal.alarm(0)
+        send(replies, DONE, answer)
+
+
+_Answers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
+
+
+def _media_answers() -> _Answers:
+    from pknd.formats.media.parsers import facts_of, small_picture
+
+    return {
+        "facts": lambda file, asked: facts_of(file, asked["type"], asked["size"], text=asked["text"]),
+        "small": lambda file, asked: small_picture(file, asked["type"], asked["most"]),
+    }
+
+
+def _feed_answers() -> _Answers:
+    from pknd.formats.media.feeds import read_feed, read_list
+
+    return {
+        "feed": lambda file, asked: read_feed(file.read(), asked["address"], asked["type"]),
+        "list": lambda file, _: read_list(file.read()),
+    }
+
+
+def _article_answers() -> _Answers:
+    from pknd.formats.media.articles import read_article
+
+    return {"article": lambda file, _: read_article(file.read())}
+
+
+def _confine() -> None:
+    limits = {
+        resource.RLIMIT_AS: MEMORY_BYTES,
+        resource.RLIMIT_CORE: 0,
+        resource.RLIMIT_FSIZE: 0,
+        resource.RLIMIT_NPROC: 0,
+        resource.RLIMIT_NOFILE: 0,
+    }
+    for limit, value in limits.items():
+        try:
+            resource.setrlimit(limit, (value, value))
+        except (ValueError, OSError):
+            # macOS has no limit of memory.
+            if limit == resource.RLIMIT_NOFILE:
+                raise
+
+
+if __name__ == "__main__":
+    try:
+        serve(sys.stdin.buffer, sys.stdout.buffer, *sys.argv[1:])
+    except EOFError:
+        sys.exit(0)

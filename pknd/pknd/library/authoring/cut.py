@@ -1,0 +1,89 @@
+"""Cuttings: an own item made of a part of another one, which names where it comes from."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.pages import CutRequest
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.markdown import capture_markdown
+from pknd.library.authoring.link_targets import linked_items
+from pknd.library.authoring.planning import kept_links
+from pknd.library.authoring.publisher import Draft
+from pknd.social.trust.audiences import audience_of, is_within
+from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.storage.store.records.lookup import Held
+
+_CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
+"""A cutting of anything else is a note."""
+
+
+def capture_cutting(held: Held, request: CutRequest) -> Captured:
+    """Read the text of a cutting; what it does not say of itself it takes from the item. Blocking.
+
+    Raises:
+        DomainError: the item or the file is no text, or nothing is in it.
+    """
+    item = held.record.body
+    if not isinstance(item, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name an item")
+    if request.path is not None:
+        captured = capture_file(Path(request.path))
+    else:
+        captured = capture_markdown(request.text or "", fallback_title=item.title)
+    if captured.text is None:
+        raise DomainError(ErrorCode.NOT_CAPTURED, f"{captured.name} is not a text", "a cutting is a text")
+    if not captured.text.strip():
+        raise DomainError(ErrorCode.NOT_CAPTURED, "the cutting is empty", "leave in it what you want to keep")
+    kind = ItemKind(held.record.kind)
+    return replace(
+        captured,
+        kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
+        title=request.title or captured.stated_title or captured.heading or item.title,
+        name=None,
+        tags=captured.tags or item.tags,
+        lang=captured.lang or item.lang,
+    )
+
+
+def cutting_draft(
+    db: sqlite3.Connection, held: Held, captured: Captured, request: CutRequest, *, me: AuthorId, default: str
+) -> tuple[Draft, tuple[str, ...]]:
+    """The item to write, and what to tell of its readers.
+
+    Raises:
+        DomainError: it would show somebody's words to more people than their author did.
+    """
+    audience, notes = _readers(held, captured, request.audience, me=me, default=default)
+    origin = held.record.item_id
+    path = None if request.path is None else Path(request.path)
+    before = held.record.body.links if isinstance(held.record.body, Item) else ()
+    links = kept_links((origin, *linked_items(db, captured, path, before=before)), None)
+    return Draft(captured, audience, links=links, derived_from=held.record.id), notes
+
+
+def _readers(
+    held: Held, captured: Captured, asked: str | None, *, me: AuthorId, default: str
+) -> tuple[str, tuple[str, ...]]:
+    record, was = held.record, held.record.audience or PUBLIC
+    if was == PUBLIC:
+        return audience_of(asked, captured.audience, default), ()
+    # The words of an own cutting may be another's.
+    is_own = record.author == me and isinstance(record.body, Item) and record.body.derived_from is None
+    most = was if record.author == me else PRIVATE
+    audience = audience_of(asked, captured.audience, most)
+    if not is_own and not is_within(audience, most):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"the item is sealed, and a {audience} cutting would show its author's words to others",
+            f"a {most} cutting is possible",
+        )
+    note = "the item is sealed, so the cutting is private: its author chose who reads these words"
+    return audience, (note,) if most == PRIVATE and record.author != me else ()

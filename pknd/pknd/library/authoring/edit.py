@@ -1,0 +1,147 @@
+"""Edits of items: the next version has new content or fields, and keeps the rest."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.search.believed import is_text
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
+from pknd.formats.capture.excerpts import clipped
+from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.html import title_and_text
+from pknd.formats.capture.links import links_of
+from pknd.formats.capture.markdown import capture_markdown, heading_of
+from pknd.formats.capture.tags import clean_tags
+from pknd.formats.capture.texts import capture_page
+from pknd.library.authoring.link_targets import linked_items
+from pknd.library.authoring.publish import given_language
+from pknd.library.authoring.stated_circles import with_circle
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.sources.source_files import path_of
+from pknd.storage.store.store import Store
+
+
+def edited(store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView) -> Captured:
+    """Draft the next version; blocking, for a thread.
+
+    Raises:
+        DomainError: a file cannot be captured, or the item cannot become that.
+    """
+    written = request.path is not None or request.text is not None
+    was = held.record.audience or PUBLIC
+    captured = with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item)
+    if captured.audience not in (None, was):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "an edit cannot change the audience of an item",
+            "retract it, and publish it again for the other audience",
+        )
+    was_text = item.payload is None or is_text(item.payload)
+    if was_text and captured.text is None and request.kind is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{item.title!r} is a text, and {captured.name or 'the file'} is {captured.media_type}",
+            Notice(
+                "publish the file as a new item",
+                NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
+            ),
+        )
+    return replace(
+        captured,
+        kind=ItemKind(held.record.kind if request.kind is None else request.kind),
+        title=request.title or (_title(store, item, captured) if written else item.title),
+        # A draft from anywhere may become the next version; what it was called is nobody's business.
+        name=item.name,
+        tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
+        lang=given_language(request.lang) or captured.lang or item.lang,
+        url=captured.url or item.url,
+        dated=held.record.dated if captured.dated is None else captured.dated,
+    )
+
+
+def links_after(
+    db: sqlite3.Connection, held: Held, item: Item, captured: Captured, request: EditRequest
+) -> tuple[Cid, ...]:
+    """Find the links of an edited item: the old ones if the text stayed, else those of the new text."""
+    if request.path is None and request.text is None:
+        return item.links
+    path = path_of(db, held.record.item_id) if request.path is None else Path(request.path)
+    return (*origin_of(item), *linked_items(db, captured, path, before=item.links))
+
+
+def origin_of(item: Item) -> tuple[Cid, ...]:
+    """Return the item that a cutting was made of, which is the first of its links."""
+    return () if item.derived_from is None else item.links[:1]
+
+
+def _written(item: Item, request: EditRequest) -> Captured:
+    if request.path is not None:
+        return capture_file(Path(request.path))
+    if item.payload is not None and item.payload.type == "text/html":
+        return capture_page(request.text or "", name=item.name or item.title)
+    captured = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
+    if item.payload is not None and item.payload.type == "text/plain":
+        # Which has no headings.
+        return replace(captured, media_type="text/plain", heading=None)
+    return captured
+
+
+def _title(store: Store, item: Item, captured: Captured) -> str:
+    """Choose the title: the one that a new text states, its heading if the old title was one, else the old
+    title."""
+    if captured.stated_title:
+        return captured.stated_title
+    if captured.heading and _is_headed(store, item):
+        return captured.heading
+    return item.title
+
+
+def _is_headed(store: Store, item: Item) -> bool:
+    """Tell whether the heading of the text is the title."""
+    payload, files = item.payload, store.files
+    if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
+        return False
+    try:
+        data = store.read_now(lambda db: read_whole(db, files, payload))
+    except (LookupError, OriginalChanged, BadManifest, BadChunk):
+        return False
+    text = data.decode("utf-8", errors="replace")
+    heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(text)
+    return bool(item.title) and clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title
+
+
+def _unchanged(store: Store, held: Held, item: Item) -> Captured:
+    """Keep the content, for an edit of title or tags alone."""
+    payload, files = item.payload, store.files
+    if payload is not None and not is_text(payload):
+        # It may be a film: the next version has the same blocks.
+        return Captured(
+            ItemKind(held.record.kind), item.title, payload.type, size=payload.size, name=item.name
+        )
+    data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
+    media_type = payload.type if payload is not None else "text/plain"
+    text = data.decode("utf-8", errors="replace") if media_type.startswith("text/") else None
+    return Captured(
+        kind=ItemKind(held.record.kind),
+        title=item.title,
+        media_type=media_type,
+        text=text,
+        data=data if payload is not None else None,
+        size=len(data),
+        name=item.name,
+        links=links_of(text or ""),
+    )

@@ -1,0 +1,234 @@
+"""The next version of a file: for whom it is, whether there is anything to write, and what it goes on from.
+
+`pkn publish`, `pkn import` and the links that are written after an import all ask here.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.work import LeftItem
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import LINKS
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files import capture_file, shown
+from pknd.library.authoring.bookmarks import note_of
+from pknd.library.authoring.carry_over import carried
+from pknd.library.authoring.payloads import is_content_of
+from pknd.library.authoring.publisher import Draft
+from pknd.library.authoring.sources import ADDED_TO, SHARED_WITH_PLACE, is_here, note_on_import, note_on_place
+from pknd.library.authoring.successors import replaced_by_next
+from pknd.social.trust.audiences import audience_of, width
+from pknd.social.trust.circles import PUBLIC
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file, was_retracted
+
+AS_BEFORE = "as before"
+"""The reason for an audience that only an earlier version gives."""
+
+
+@value_class
+class Readers:
+    """For whom a file is meant: `asked` for by the request, `stated` by its text with the `reason`, at `most`
+    those who may read a note that shows it; `default` where nobody says it. `keeps`: without a stated one an
+    item keeps its audience, whatever is asked for."""
+
+    default: str
+    asked: str | None = None
+    stated: str | None = None
+    reason: str = ""
+    most: str | None = None
+    keeps: bool = False
+
+    def audience(self, before: str | None) -> tuple[str, str]:
+        """The audience of a file that was for `before`, and why it is not the one that was asked for.
+
+        Raises:
+            DomainError: an audience that does not exist.
+        """
+        wished = self.asked or self.default
+        is_kept = self.keeps and self.stated is None and before is not None
+        found = audience_of(None if is_kept else self.asked, self.stated, before or self.default)
+        why = "" if found == wished else AS_BEFORE
+        if self.stated is not None and found == self.stated != wished:
+            why = self.reason or f"its text says {self.stated}"
+        if self.most not in (None, found) and width(self.most) <= width(found):
+            return self.most, f"only notes for {self.most} show it"
+        return found, why
+
+
+@value_class
+class Plan:
+    """What is to become of a file.
+
+    `source` is what it was published as, at its place or before it was moved; `before` the version that the
+    next one goes on from, None for a new item; `left` the item that stays with another audience. `is_same`:
+    there is nothing to write. `is_retracted`: it was taken back and is not to come again unasked.
+    """
+
+    file: SourceFile
+    audience: str
+    why: str
+    source: Source | None = None
+    before: Cid | None = None
+    left: str | None = None
+    is_same: bool = False
+    is_retracted: bool = False
+
+    @property
+    def moved_from(self) -> Path | None:
+        """Where the file lay before."""
+        return None if self.source is None or self.source.path == self.file.path else self.source.path
+
+    def left_item(self) -> LeftItem | None:
+        """The item that stays as it is, as the user is told of it."""
+        if self.left is None or self.source is None:
+            return None
+        return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
+
+
+def plan_file(
+    db: sqlite3.Connection,
+    file: SourceFile,
+    readers: Readers,
+    source: Source | None,
+    *,
+    again: bool = True,
+    traces: bool = False,
+) -> Plan:
+    """Plan a file that was published as `source`. `traces`: it is to have what a camera wrote into it.
+
+    Without a word about who may read it, it stays for those for whom it was published. What its text says, or
+    what the notes say that show it, can make them fewer.
+
+    Raises:
+        DomainError: an audience that does not exist.
+    """
+    held = None if source is None else get(db, source.record)
+    if source is None or held is None or not isinstance(held.record.body, Item):
+        audience, why = readers.audience(None)
+        gone = source is None and not again and was_retracted(db, file.path, file.digest)
+        return Plan(file, audience, why, source, is_retracted=gone)
+    was = held.record.audience or PUBLIC
+    audience, why = readers.audience(was)
+    if audience != was:
+        return Plan(file, audience, why, source, left=was)
+    # A page's other authors go on beside the file, and are merged by hand.
+    own = [one for one in versions(db, source.item) if one.record.author == held.record.author]
+    newest = next((one for one in own if one.head), own[0]).record
+    # A file gives back a missing content, but not one that a later version has replaced.
+    is_replaced = isinstance(newest.body, Item) and newest.body.payload != held.record.body.payload
+    same = (
+        source.digest == file.digest
+        and source.path.name == file.path.name
+        and (is_replaced or is_here(db, held))
+    )
+    same = same and not (traces and _lacks_traces(held.record.body, file.path))
+    return Plan(file, audience, why, source, newest.id, is_same=same)
+
+
+def _lacks_traces(item: Item, path: Path) -> bool:
+    """Whether the content is a picture or a film without what its camera wrote into it."""
+    payload = item.payload
+    if payload is None or not payload.type.startswith(("image/", "video/")):
+        return False
+    return not is_content_of(capture_file(path), payload, traces=True)
+
+
+def next_version(
+    db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
+) -> tuple[Draft, str | None]:
+    """The draft of a plan, without its links, and what there is to say of it."""
+    draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
+    newest = None if plan.before is None else get(db, plan.before)
+    if plan.source is None or newest is None:
+        return draft, None
+    came, item = get(db, plan.source.record) or newest, plan.source.item
+    title = captured.title
+    captured = carried(
+        db,
+        files,
+        captured,
+        plan.source.path,
+        came=came.record,
+        newest=newest.record,
+        digest=plan.source.digest,
+        default_lang=default_lang,
+    )
+    note = None
+    if plan.source.digest == ADDED_TO:
+        captured = _added_to(db, files, newest.record, captured, title=title)
+    elif plan.source.digest == SHARED_WITH_PLACE:
+        note = note_on_place(item)
+    elif not came_of_file(db, item, newest.record.id):
+        note = note_on_import(item)
+    return (
+        replace(draft, captured=captured, item=item, replaces=replaced_by_next(db, item, came.record.author)),
+        note,
+    )
+
+
+def _added_to(
+    db: sqlite3.Connection, files: BlockFiles, before: Record, captured: Captured, *, title: str
+) -> Captured:
+    """Keep the note that a bookmark had before, and its title unless that is only the address."""
+    old, text = "", captured.text or ""
+    if isinstance(before.body, Item):
+        with suppress(DomainError):
+            old = note_of(db, files, before.body)
+        if before.body.title in (captured.url or ""):
+            captured = replace(captured, title=title)
+    if not old or old in text:
+        return captured
+    text = f"{text}\n\n{old}".strip()
+    data = text.encode("utf-8", "replace")
+    return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data))
+
+
+def lacks_links(db: sqlite3.Connection, plan: Plan, links: Collection[Cid]) -> bool:
+    """Whether the version of an unchanged file lacks any of these links. One that was edited since has the
+    links of its own text."""
+    if not plan.is_same or plan.source is None or plan.before != plan.source.record:
+        return False
+    held = get(db, plan.before)
+    return (
+        held is not None
+        and isinstance(held.record.body, Item)
+        and not set(links) <= set(held.record.body.links)
+    )
+
+
+def with_links(
+    db: sqlite3.Connection, plan: Plan, captured: Captured, links: tuple[Cid, ...]
+) -> Draft | None:
+    """The next version of an unchanged file, with all its links and nothing else changed; None where it lacks
+    none."""
+    held = None if plan.before is None else get(db, plan.before)
+    if held is None or plan.source is None or not lacks_links(db, plan, links):
+        return None
+    record, item = held.record, held.record.body
+    if not isinstance(item, Item):
+        return None
+    same = replace(
+        captured,
+        kind=ItemKind(record.kind),
+        title=item.title,
+        tags=item.tags,
+        lang=item.lang,
+        dated=record.dated,
+    )
+    replaced = replaced_by_next(db, plan.source.item, record.author)
+    return Draft(same, plan.audience, plan.source.item, replaced, links, plan.file)
+
+
+def kept_links(links: tuple[Cid, ...], item: Cid | None) -> tuple[Cid, ...]:
+    """Links as a record has them: none to itself, and no more than it may have."""
+    return tuple(dict.fromkeys(cid for cid in links if cid != item))[:LINKS]

@@ -1,0 +1,410 @@
+"""Writer of own records: analyses, signs, seals, stores and announces them."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.fields import RecordError
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Body, Item, Record
+from pkn_protocol.records.rosters import name_in, named_circles
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.formats.media.reader import MediaReader
+from pknd.library.authoring.analysis import Analysed, analyse_items
+from pknd.library.authoring.drafts import item_body, wording_of
+from pknd.library.authoring.media import described
+from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
+from pknd.library.authoring.web_pages import with_page, with_page_of
+from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
+from pknd.storage.store.contents.copied_files import put_copy, write_copy
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.ingest import Outcome, Status, ingest
+from pknd.storage.store.records.refusals import DEVICE_REMOVED
+from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, put_sources
+from pknd.storage.store.sources.web_pages import put_page
+
+
+@value_class
+class Draft:
+    """Item to write; `item` and `replaces` are set for a later version. `traces`: what a camera wrote into a
+    picture or a film stays in it."""
+
+    captured: Captured
+    audience: str
+    item: Cid | None = None
+    replaces: tuple[Cid, ...] = ()
+    links: tuple[Cid, ...] = ()
+    source: SourceFile | None = None
+    """The file that it comes from."""
+    moved_from: Path | None = None
+    """Where that file lay before."""
+    traces: bool = False
+    same_as: Record | None = None
+    """The version whose content it has, where that is no text."""
+    derived_from: Cid | None = None
+    """The version that it is a cutting of."""
+    expires: int | None = None
+    """When it is deleted everywhere, in ms since 1970."""
+    page: str = ""
+    """The text of a bookmark's page, just fetched."""
+
+
+@value_class
+class Made:
+    """`record` is what people cite; `wire` what travels (the same, or the sealed record around it)."""
+
+    record: Record
+    wire: Record
+    plan: PlannedPayload | None
+    draft: Draft
+    sketch: Sketch | None
+
+
+class Publisher:
+    """The way of all own records to the disk and to others.
+
+    `announce` gets the records that travel, after they are on disk. `check_room` raises DomainError where so
+    many bytes would not fit; threads call it.
+    """
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        media: MediaReader,
+        *,
+        announce: Callable[[Sequence[Record]], None],
+        check_room: Callable[[int], None],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._config = config
+        self._announce = announce
+        self._check_room = check_room
+        self._media = media
+
+    async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
+        """Write items; returns when all are on disk.
+
+        Raises:
+            CaptureError: a file cannot be read. DomainError: a record would be invalid, or no room.
+        """
+        epochs = {name: await self.epoch(name) for name in {d.audience for d in drafts} - {PUBLIC}}
+        made = await asyncio.to_thread(self.make_all, drafts, epochs)
+        await self.write(made)
+        return made
+
+    def check_room(self, made: Sequence[Made]) -> None:
+        """Before `write`; blocking, for a thread of the caller.
+
+        Raises:
+            DomainError: the volume has no room for it.
+        """
+        self.check_bytes(sum(_bytes_needed(one) for one in made))
+
+    def check_bytes(self, size: int) -> None:
+        """Check the room for so many bytes; blocking.
+
+        Raises:
+            DomainError: the volume has no room for them.
+        """
+        self._check_room(size)
+
+    @property
+    def people(self) -> PeopleView:
+        """The people and circles for whom one can publish."""
+        return self._people.view
+
+    @property
+    def default_lang(self) -> str:
+        return self._config.config.lang
+
+    @property
+    def keep_metadata(self) -> bool:
+        return self._config.config.keep_metadata
+
+    def described(self, captured: Captured) -> Captured:
+        """Add what a recording, a film or a PDF says of itself; blocking, for a thread of the caller."""
+        return described(captured, self._media)
+
+    def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
+        """Make what `write` takes; blocking, for a thread of the caller. `epochs`: keys of the audiences that
+        are not public.
+
+        Raises:
+            CaptureError, DomainError: as `make` and `check_room` do.
+        """
+        analysed = analyse_items(
+            [wording_of(self.described(draft.captured), self.default_lang) for draft in drafts]
+        )
+        made = [
+            self.make(draft, one, epochs.get(draft.audience))
+            for draft, one in zip(drafts, analysed, strict=True)
+        ]
+        self.check_room(made)
+        return made
+
+    def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
+        """Sign and seal; blocking, for a thread of the caller. `epoch`: of an audience that is not public.
+
+        Raises:
+            CaptureError: the file cannot be read. DomainError: the record would be invalid.
+        """
+        captured = draft.captured
+        traces = draft.traces or draft.audience == PRIVATE or self._config.config.keep_metadata
+        plan = (
+            plan_payload(
+                captured, sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces
+            )
+            if draft.same_as is None
+            else same_payload(draft.same_as)
+        )
+        payload = None if plan is None else plan.payload
+        body: Item = item_body(
+            captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
+        )
+        body = self._with_page(body, draft)
+        audience = None if epoch is None else draft.audience
+        record, wire = self._sign(
+            captured.kind.value,
+            body,
+            audience,
+            epoch,
+            draft.item,
+            draft.replaces,
+            captured.dated,
+            draft.expires,
+        )
+        return Made(record, wire, plan, draft, analysed.sketch)
+
+    async def write(
+        self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
+    ) -> None:
+        """Store what was made and has room, in one transaction, and announce it. `along` is done in the same
+        transaction."""
+        now, near, files = self._env.now(), self._people.view.near, self._env.store.files
+        large = [
+            (cid, block)
+            for one in made
+            if one.plan is not None
+            for cid, block in one.plan.blocks
+            if len(block) > IN_ROW_BYTES
+        ]
+        for cid, block in large:
+            # Synced in a thread of their own: the writer's is for everybody.
+            await asyncio.to_thread(files.write, cid, block)
+        for one in made:
+            if one.plan is not None and one.plan.is_copied and one.plan.reference is not None:
+                await asyncio.to_thread(write_copy, files, _own_file(one.plan.reference))
+
+        arrivals = [_arrival(one) for one in made]
+
+        def work(db: sqlite3.Connection) -> None:
+            for one in made:
+                if one.draft.page:
+                    # First, so that the index finds it.
+                    put_page(db, one.record.item_id, one.draft.page)
+            outcomes = ingest_many(db, arrivals, now=now, near=near)
+            blocks: list[tuple[Cid, bytes, int]] = []
+            for one, outcome in zip(made, outcomes, strict=True):
+                _expect_added(outcome, one.record)
+                if one.plan is not None:
+                    blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
+                    if one.plan.same_as is not None:
+                        share_blocks(db, one.plan.same_as, record=outcome.rowid)
+                    if (own := one.plan.reference) is not None:
+                        if one.plan.is_copied:
+                            put_copy(db, files, _own_file(own), record=outcome.rowid)
+                        else:
+                            put_own_file(db, _own_file(own), record=outcome.rowid)
+            put_blocks(db, files, blocks)
+            for one in made:
+                if one.draft.source is not None and one.draft.moved_from is not None:
+                    move_source(db, one.draft.moved_from, one.draft.source.path)
+            put_sources(db, [source for one in made if (source := _source(one)) is not None])
+            if along is not None:
+                along(db)
+
+        await self._env.store.write(work)
+        self._announce([one.wire for one in made])
+
+    async def write_record(
+        self,
+        kind: str,
+        body: Body,
+        *,
+        audience: str | None = None,
+        item: Cid | None = None,
+        replaces: tuple[Cid, ...] = (),
+        along: Callable[[sqlite3.Connection], object] | None = None,
+    ) -> tuple[Record, Outcome]:
+        """Write a record that has no payload: a profile, a vouch, a retraction.
+
+        `along` is done in the same transaction, so that neither is there without the other.
+        """
+        # What was written into a circle can be taken back by somebody who has left it.
+        has_left = kind == "retraction"
+        epoch = (
+            None if audience in (None, PUBLIC) else await self.epoch(audience or TRUSTED, has_left=has_left)
+        )
+        record, wire = await asyncio.to_thread(self._sign, kind, body, audience, epoch, item, replaces, None)
+        now, near = self._env.now(), self._people.view.near
+        inner = None if wire is record else record
+
+        def work(db: sqlite3.Connection) -> Outcome:
+            outcome = ingest(db, wire, now=now, inner=inner, near=near)
+            if along is not None:
+                _expect_added(outcome, record)
+                along(db)
+            return outcome
+
+        outcome = await self._env.store.write(work)
+        _expect_added(outcome, record)
+        self._announce([wire])
+        return record, outcome
+
+    def announce_wire(self, records: Sequence[Record]) -> None:
+        """Announce records that another service has stored."""
+        self._announce(records)
+
+    async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
+        """Get the key that seals records for an audience now; make it and its grants if there is none.
+
+        `has_left`: a circle counts also if the user has left it or was removed.
+        """
+        # Mostly there is one, and reading need not wait for what is being written.
+        known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
+        if known is not None:
+            return known
+        members = self._people.view.readers(audience)
+        epoch, grants = await self._env.store.write(
+            lambda db: current_epoch(db, self._env, audience, members)
+        )
+        if grants and audience != PRIVATE:
+            self._announce(grants)
+        return epoch
+
+    def known_epoch(
+        self, db: sqlite3.Connection, audience: str, *, has_left: bool = False
+    ) -> EpochKey | None:
+        """Read the key that `epoch` gives; None where it has to be made."""
+        if name_in(audience) is not None:
+            # Its epochs begin when its members change.
+            return _circle_key(db, self._people.view, audience, has_left=has_left)
+        return known_epoch(db, self._env.keys.author, audience)
+
+    def _with_page(self, item: Item, draft: Draft) -> Item:
+        if draft.page:
+            return with_page(item, draft.page)
+        if item.url is None or not draft.replaces:
+            return item
+        return self._env.store.read_now(lambda db: with_page_of(db, item, draft.replaces[0]))
+
+    def _sign(
+        self,
+        kind: str,
+        body: Body,
+        audience: str | None,
+        epoch: EpochKey | None,
+        item: Cid | None,
+        replaces: tuple[Cid, ...],
+        dated: int | None,
+        expires: int | None = None,
+    ) -> tuple[Record, Record]:
+        keys = self._env.keys
+        try:
+            record = sign_record(
+                author=keys.author,
+                key=keys.device_key,
+                time=self._env.now(),
+                kind=kind,
+                body=body,
+                audience=None if epoch is None else audience,
+                item=item,
+                replaces=replaces,
+                dated=dated,
+                expires=expires,
+            )
+            if epoch is None:
+                return record, record
+            nonce = self._env.random_bytes(NONCE_BYTES)
+            return record, seal_record(record, epoch=epoch, key=keys.device_key, nonce=nonce)
+        except (RecordError, BadEncoding) as error:
+            raise DomainError(
+                ErrorCode.NOT_CAPTURED, f"this cannot be published: {error}", "shorten or change it"
+            ) from error
+
+
+def _circle_key(db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool) -> EpochKey:
+    """Get the key that the members of a named circle write under.
+
+    Raises:
+        DomainError: the user is not in the circle.
+    """
+    circle = view.circles.get(audience) or (named_circles(rosters(db)).get(audience) if has_left else None)
+    epoch = None if circle is None else epoch_of(db, circle.last.tag)
+    if epoch is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"you are not in the circle {name_in(audience)!r}",
+            NextStep(Step.LIST_CIRCLES),
+        )
+    return epoch.key
+
+
+def _arrival(made: Made) -> Arrival:
+    inner = None if made.wire is made.record else made.record
+    return Arrival(made.wire, inner, made.sketch, complete=made.plan is not None)
+
+
+def _own_file(own: FileReference) -> OwnFile:
+    return OwnFile(own.path, own.size, own.mtime_ns, own.key, own.chunks, own.pieces)
+
+
+def _source(made: Made) -> Source | None:
+    if made.draft.source is None:
+        return None
+    return Source(made.draft.source, made.record.item_id, made.record.id)
+
+
+def _bytes_needed(made: Made) -> int:
+    # The record, its index entries and its pages in the log of the database take about twice its bytes again.
+    blocks = () if made.plan is None else made.plan.blocks
+    copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
+    size = 0 if copied is None else copied.size
+    return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size + len(made.draft.page)
+
+
+def _expect_added(outcome: Outcome, record: Record) -> None:
+    if outcome.status is Status.RETRACTED:
+        raise DomainError(ErrorCode.RETRACTED, "the item was retracted", "publish it as a new item")
+    if outcome.reason == DEVICE_REMOVED:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this machine was removed from your devices",
+            "stop the daemon, and start it with --new-key",
+        )
+    if outcome.status not in (Status.ADDED, Status.KNOWN):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
+            "check this machine's clock",
+        )

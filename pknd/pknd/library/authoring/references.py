@@ -1,0 +1,241 @@
+"""References to items, versions and remarks as users type them: a CID, or the beginning of one."""
+
+from __future__ import annotations
+
+import sqlite3
+from base64 import b32decode
+from collections.abc import Sequence
+
+from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.references import VERSION_MARK
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
+from pkn_protocol.records.model import ABOUT_KINDS
+from pkn_protocol.text.ancestry import Ancestry
+from pknd.base.errors import DomainError
+from pknd.storage.store.records.lookup import Held, get, versions, with_prefix
+from pknd.storage.store.records.remarks import current_remark
+
+_BEGINNING = "bafyrei"
+_LEAST_CHARS = 4
+"""Few enough to type. Where two records begin alike, both are named."""
+_CID_CHARS = 59
+_NUMBER_CHARS = 6
+_ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
+_MOST_CANDIDATES = 10
+SHOWN_CHARS = 8
+"""Characters after `bafyrei` in tables; longer where two would look alike."""
+
+
+def split_version(typed: str) -> tuple[str, str | None]:
+    """Split a reference at its `@`; the version is None if there is none."""
+    reference, at, version = typed.strip().partition(VERSION_MARK)
+    return reference, version if at else None
+
+
+def find_item(db: sqlite3.Connection, typed: str) -> Held:
+    """Find the version of an item that a reference names.
+
+    An item's own id (that of its first version) means its newest version; a later version's id means that
+    version; either with `@3` behind it means the item's third version.
+
+    Raises:
+        DomainError: not a reference, ambiguous, retracted, a remark, or nothing of that name is here.
+    """
+    held = find_record(db, typed)
+    if held.record.kind not in ABOUT_KINDS:
+        return held
+    item = cid_text(held.record.item_id).removeprefix(_BEGINNING)[:SHOWN_CHARS]
+    raise DomainError(
+        ErrorCode.CONFLICT,
+        f"{typed!r} is a {held.record.kind}, not an item",
+        NextStep(Step.SHOW_ITEM, {"item": item}),
+    )
+
+
+def find_record(db: sqlite3.Connection, typed: str) -> Held:
+    """Find what a reference names: an item, as `find_item` does, or a remark in its current version.
+
+    Raises:
+        DomainError: not a reference, ambiguous, retracted, or nothing of that name is here.
+    """
+    reference, version = split_version(typed)
+    number = None if version is None else _number_of(version, typed, reference)
+    low, high = _range(reference)
+    found = with_prefix(db, low, high, most=_MOST_CANDIDATES + 1)
+    retracted = db.execute(
+        "SELECT item FROM retracted WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
+    ).fetchall()
+    if not found and (later := _without_first(db, low, high)) is not None:
+        return later if number is None else _numbered(db, later, number)
+    if not found and retracted:
+        raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was retracted by its author")
+    if not found:
+        raise DomainError(
+            ErrorCode.NO_SUCH_ITEM,
+            f"no item matches {typed!r}",
+            _by_title(typed),
+        )
+    if len(found) > 1:
+        raise DomainError(
+            ErrorCode.AMBIGUOUS,
+            f"{typed!r} is the beginning of {_number(found)} ids",
+            "type more of it",
+            tuple(_candidate(db, cid) for cid in found[:_MOST_CANDIDATES]),
+        )
+    held = get(db, found[0])
+    if held is None:
+        raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} was removed just now")
+    if held.record.kind in ABOUT_KINDS:
+        return current_remark(db, held)
+    return _newest(db, held) if number is None else _numbered(db, held, number)
+
+
+def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
+    """Return a version of the item of `held`, by its number or a reference of its own.
+
+    Raises:
+        DomainError: the item has no such version.
+    """
+    number = typed.strip().removeprefix(VERSION_MARK)
+    if number.isdecimal():
+        return _numbered(db, held, _number_of(number, typed, cid_text(held.record.item_id)))
+    found = find_item(db, typed)
+    if found.record.item_id != held.record.item_id:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{typed} is a version of another item",
+            NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.item_id)}),
+        )
+    return found
+
+
+def version_before(db: sqlite3.Connection, held: Held) -> Held:
+    """Return the version that one was written from.
+
+    Raises:
+        DomainError: it is the first one, or the ones before it are missing.
+    """
+    found = (get(db, cid) for cid in held.record.replaces)
+    before = next((one for one in found if one is not None), None)
+    if before is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "there is no version before it to compare it with",
+            NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.item_id)}),
+        )
+    return before
+
+
+def version_numbers(held: Sequence[Held], item: Cid) -> dict[Cid, int]:
+    """Number the versions held of an item, oldest first. The first version is 1, also while it is missing."""
+    ages = {one.record.id: (one.record.time, bytes(one.record.id)) for one in held if one.record.id != item}
+    ordered = Ancestry({one.record.id: one.record.replaces for one in held}).in_order(ages, ages.__getitem__)
+    return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
+
+
+def _number_of(version: str, typed: str, reference: str) -> int:
+    if version.isascii() and version.isdigit() and len(version) <= _NUMBER_CHARS and int(version):
+        return int(version)
+    raise DomainError(
+        ErrorCode.BAD_REFERENCE,
+        f"{typed!r} names no version: versions have numbers from 1",
+        NextStep(Step.SHOW_HISTORY, {"item": reference}),
+    )
+
+
+def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
+    if number == 1:
+        return _first(db, held)
+    item = held.record.item_id
+    found = versions(db, item)
+    numbers = version_numbers(found, item)
+    for one in found:
+        if numbers[one.record.id] == number:
+            return one
+    raise DomainError(
+        ErrorCode.NO_SUCH_ITEM,
+        f"there is no version {number} of it: the newest is {max(numbers.values())}",
+        NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
+    )
+
+
+def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
+    """Find the current version of the one item in a range of ids whose first version is not held."""
+    items = db.execute(
+        "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
+    ).fetchall()
+    return current_version(db, Cid(items[0][0])) if len(items) == 1 else None
+
+
+def _first(db: sqlite3.Connection, held: Held) -> Held:
+    first = get(db, held.record.item_id)
+    if first is None:
+        raise DomainError(
+            ErrorCode.NO_SUCH_ITEM,
+            "its first version is not on this machine",
+            NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.id)}),
+        )
+    return first
+
+
+def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
+    """Find the newest current version of an item, else the newest that is held; None where there is none."""
+    held = versions(db, item)
+    return next((one for one in held if one.head), held[0] if held else None)
+
+
+def _newest(db: sqlite3.Connection, held: Held) -> Held:
+    if not held.record.is_item or held.head or held.record.item is not None:
+        return held
+    heads = [version for version in versions(db, held.record.item_id) if version.head]
+    return heads[0] if heads else held
+
+
+def _candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
+    held = get(db, cid)
+    title = getattr(held.record.body, "title", held.record.kind) if held is not None else ""
+    return Candidate(cid_text(cid), str(title))
+
+
+def _range(typed: str) -> tuple[bytes, bytes]:
+    text = typed.strip().removeprefix("pkn:").lower()
+    if not all(char in _ALPHABET for char in text):
+        raise DomainError(
+            ErrorCode.BAD_REFERENCE,
+            f"{typed!r} is not an item's reference",
+            Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
+        )
+    if not text.startswith(_BEGINNING):
+        text = _BEGINNING + text
+    if len(text) < len(_BEGINNING) + _LEAST_CHARS and len(text) != _CID_CHARS:
+        raise DomainError(
+            ErrorCode.BAD_REFERENCE,
+            f"{typed!r} is not an item's reference, or it is too short",
+            Notice(f"type {_LEAST_CHARS} or more characters of a reference", _by_title(typed)),
+        )
+    if len(text) > _CID_CHARS:
+        raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is too long for an item's reference")
+    try:
+        low = _decoded(text.ljust(_CID_CHARS, "a"))
+        high = _decoded(text.ljust(_CID_CHARS, "7"))
+    except ValueError:
+        raise DomainError(
+            ErrorCode.BAD_REFERENCE,
+            f"{typed!r} is not an item's reference",
+            Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
+        ) from None
+    return low, high
+
+
+def _number(found: list[Cid]) -> str:
+    return f"more than {_MOST_CANDIDATES}" if len(found) > _MOST_CANDIDATES else str(len(found))
+
+
+def _by_title(typed: str) -> NextStep:
+    return NextStep(Step.SEARCH, {"words": typed})
+
+
+def _decoded(text: str) -> bytes:
+    data = text[1:].upper()
+    return b32decode(data + "=" * (-len(data) % 8))[:CID_BYTES]

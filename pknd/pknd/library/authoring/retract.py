@@ -1,0 +1,176 @@
+"""Retraction of one item, several, those from a folder, or all of the last import; and of remarks."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Sequence
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Retracted
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest, RetractSummary
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.places import canonical
+from pknd.library.authoring.publisher import Publisher
+from pknd.library.authoring.references import find_record, split_version
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.sources.imports import last_import
+from pknd.storage.store.sources.left_items import left_below
+from pknd.storage.store.sources.source_files import source_at, sources_below
+
+_AT_ONCE = 32
+"""Retractions written together: they share transactions and syncs."""
+
+
+@value_class
+class _Planned:
+    """Own item or remark to retract; `audience` is None for a public one."""
+
+    item: Cid
+    title: str
+    audience: str | None
+    versions: int
+
+
+class Retracting:
+    def __init__(self, env: Environment, people: CurrentView, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._people = people
+
+    async def one(self, ref: str) -> Retracted:
+        """Retract the item or remark that a reference names; returns when its traces are erased."""
+        planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
+        done = await self._retract(planned)
+        await self._env.store.erase_traces()
+        return Retracted(done.id, done.retraction, done.versions)
+
+    async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
+        """Retract all that a request names, the newest first; a dry run says what that is.
+
+        Whoever stops listening stops it: what is retracted by then stays so, and its traces are erased in the
+        next quiet second.
+        """
+        paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
+        planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
+        readers = len(self._people.view.trusted)
+        if request.dry_run:
+            told = (
+                RetractedItem(cid_text(one.item), one.title, self._readers(one), one.versions)
+                for one in planned
+            )
+            yield RetractSummary(tuple(told), readers, dry_run=True)
+            return
+        done: list[RetractedItem] = []
+        yield Progress(0, len(planned))
+        for at in range(0, len(planned), _AT_ONCE):
+            done += await asyncio.gather(*map(self._retract, planned[at : at + _AT_ONCE]))
+            yield Progress(len(done), len(planned), done[-1].title)
+        if done:
+            await self._env.store.erase_traces()
+        yield RetractSummary(tuple(done), readers)
+
+    async def _retract(self, one: _Planned) -> RetractedItem:
+        record, outcome = await self._publisher.write_record(
+            "retraction", Retraction(), audience=one.audience, item=one.item
+        )
+        return RetractedItem(
+            cid_text(one.item), one.title, self._readers(one), outcome.removed, cid_text(record.id)
+        )
+
+    def _readers(self, one: _Planned) -> str:
+        return audience_label(self._people.view, one.audience or PUBLIC)
+
+    def _plan(self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]) -> list[_Planned]:
+        named = [self._own(db, ref) for ref in request.items]
+        remarks = {name_of(one.record): one for one in named if one.record.kind in ABOUT_KINDS}
+        items = {one.record.item_id: None for one in named if one.record.kind not in ABOUT_KINDS}
+        for path in paths:
+            at = source_at(db, path)
+            found = [one.item for one in (*([] if at is None else [at]), *sources_below(db, path))]
+            found += [item for item, _ in left_below(db, path)]
+            if not found:
+                raise DomainError(
+                    ErrorCode.NO_SUCH_ITEM,
+                    f"no item was published from {shown(path)}",
+                    NextStep(Step.LIST_OWN_ITEMS),
+                )
+            items |= dict.fromkeys(found)
+        if request.last_import:
+            last = last_import(db)
+            if last is None or not last.items:
+                raise DomainError(ErrorCode.NO_SUCH_ITEM, "no items of the last import are left")
+            items |= dict.fromkeys(last.items)
+        held = [one for item in items if (one := _newest(db, item, self._env.keys.author)) is not None]
+        held += remarks.values()
+        held.sort(key=lambda one: one.record.time, reverse=True)
+        return [_planned(db, one) for one in held]
+
+    def _own(self, db: sqlite3.Connection, ref: str) -> Held:
+        whole, version = split_version(ref)
+        if version is not None:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"{ref!r} is one version, and an item can only be retracted with all its versions",
+                NextStep(Step.RETRACT_ITEM, {"item": whole}),
+            )
+        held = find_record(db, ref)
+        if held.record.kind not in ABOUT_KINDS:
+            return _own_version(db, held, self._env.keys.author)
+        if held.record.author != self._env.keys.author:
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                f"only its author can retract a {held.record.kind}",
+                NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)}),
+            )
+        return held
+
+
+def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
+    """Find the newest of the user's versions of an item, a current one first; None without any."""
+    own = [one for one in versions(db, item) if one.record.author == me]
+    return next((one for one in own if one.head), own[0] if own else None)
+
+
+def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
+    if held.record.kind in ABOUT_KINDS:
+        name = name_of(held.record)
+        title = held.record.body.text if isinstance(held.record.body, Comment) else held.record.kind
+        return _Planned(name, title, held.record.audience, len(remarks_named(db, name, held.record.author)))
+    title = held.record.body.title if isinstance(held.record.body, Item) else ""
+    item, found = held.record.item_id, versions(db, held.record.item_id)
+    # On a page of somebody else it is the user's own versions that are taken back.
+    authors = {one.record.id: one.record.author for one in found}
+    is_whole = authors.get(item) == held.record.author
+    number = sum(is_whole or author == held.record.author for author in authors.values())
+    return _Planned(item, title, held.record.audience, number)
+
+
+def _own_version(db: sqlite3.Connection, held: Held, me: AuthorId) -> Held:
+    """Return the newest of the user's own versions of an item.
+
+    Raises:
+        DomainError: it is no item, or the user has written none.
+    """
+    if not isinstance(held.record.body, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be retracted", "name an item")
+    own = _newest(db, held.record.item_id, me)
+    if own is None:
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            "only its author can retract an item",
+            NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)}),
+        )
+    return own

@@ -1,0 +1,62 @@
+"""Circles and people that a text names as its audience."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.social.trust.audiences import find_audience, full_circle_name
+from pknd.social.trust.view import PeopleView
+
+
+def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
+    """Give a text the audience that its fields name. It stays private if there is none of that name.
+
+    A friend can give a circle or themselves any name, also one that old notes have. So a name counts only if
+    the user has chosen it, has joined the circle, or has `asked` for that audience.
+    """
+    if captured.circle is None:
+        return captured
+    try:
+        audience = find_audience(view, captured.circle)
+    except DomainError:
+        return captured
+    # The warning that there is no such audience begins with the reason.
+    warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
+    if audience != asked and (doubt := _doubt(view, captured.circle, audience)) is not None:
+        reason, advice = doubt
+        warning = f"{reason}; the text is kept private: {advice}"
+        return replace(captured, audience_reason=reason, warnings=(*warnings, warning))
+    return replace(
+        captured,
+        audience=audience,
+        circle=None,
+        audience_reason=f"it says audience: {captured.circle}",
+        warnings=warnings,
+    )
+
+
+def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
+    """Why the user may not mean the audience that a name matches, and how to confirm it."""
+    if (person := only_member(audience)) is not None:
+        name = _unconfirmed_petname(view, person)
+        if name is None or name.casefold() != " ".join(stated.split()).casefold():
+            return None
+        return f'"{name}" may be a name that a person gave themselves', "give them that petname yourself"
+    circle = view.circles.get(audience)
+    if circle is None or circle.owner == view.me or audience in view.joined:
+        return None
+    reason = f'"{circle.name}" is a circle that {view.name(circle.owner)[0]} added you to'
+    if _unconfirmed_petname(view, circle.owner) is not None:
+        return reason, "join that circle"
+    if stated.rpartition("/")[0]:
+        return None
+    return reason, f"write audience: {full_circle_name(view, circle)}, or join that circle"
+
+
+def _unconfirmed_petname(view: PeopleView, person: AuthorId) -> str | None:
+    petname = view.petname(person)
+    return None if petname == view.chosen.get(person) else petname

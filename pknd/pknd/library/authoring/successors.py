@@ -1,0 +1,122 @@
+"""Next version of an item: who may write it, and which versions it replaces."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import ItemKind
+from pknd.library.authoring.references import find_item
+from pknd.storage.store.records.lookup import Held, get, versions
+
+
+@value_class
+class Continued:
+    """The version that a change was made from, and all that the next one replaces."""
+
+    held: Held
+    item: Item
+    replaces: tuple[Cid, ...]
+
+
+def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: AuthorId) -> Continued:
+    """Find what an edit goes on from. Another current version stays beside the new one.
+
+    Raises:
+        DomainError: there is no such version, it is current already, or the user may not continue it.
+    """
+    held = find_item(db, ref)
+    item = check_may_continue(db, held, me)
+    found = versions(db, held.record.item_id)
+    heads = [one.record.id for one in found if one.head]
+    if request.base is not None:
+        base = next((one for one in found if cid_text(one.record.id) == request.base), None)
+        if base is None or not isinstance(base.record.body, Item):
+            raise DomainError(
+                ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit the item again"
+            )
+        held, item, heads = base, base.record.body, [base.record.id]
+    elif request == EditRequest(restore=True) and _says_the_same(found, item):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "the current version says the same already",
+            NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.item_id)}),
+        )
+    elif held.head and not request.restore:
+        heads = [held.record.id]
+    if request.kind not in (None, held.record.kind) and not _is_own(db, held, me):
+        raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
+    return Continued(held, item, replaced_by(found, heads or [held.record.id]))
+
+
+def _says_the_same(found: Sequence[Held], item: Item) -> bool:
+    """Whether an item has one current version, which says what `item` does."""
+    current = [one.record.body for one in found if one.head]
+    return current == [item]
+
+
+def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item:
+    """Return the item of a version that the user may continue: an own item, a public page or a circle's.
+
+    Raises:
+        DomainError: the user may not, or it is no item.
+    """
+    record = held.record
+    if not isinstance(record.body, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {record.kind} cannot be edited", "name an item")
+    is_open = record.audience is None or name_in(record.audience) is not None
+    if _is_own(db, held, me) or (record.kind == ItemKind.PAGE and is_open):
+        return record.body
+    reason = (
+        "this page is not yours, and it is sealed: you cannot know who else reads it"
+        if record.kind == ItemKind.PAGE
+        else f"this {record.kind} is not yours; of others' items only public pages can be continued"
+    )
+    raise DomainError(
+        ErrorCode.NOT_YOURS, reason, NextStep(Step.CUT_ITEM, {"item": cid_text(record.item_id)})
+    )
+
+
+def _is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
+    """Whether the user wrote an item's first version; where that is missing, the version at hand."""
+    return (get(db, held.record.item_id) or held).record.author == me
+
+
+def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
+    """Return what an author's next version replaces that follows none of another's, as that of a file."""
+    found = versions(db, item)
+    return replaced_by(found, [one.record.id for one in found if one.record.author == author])
+
+
+def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
+    """Return `bases` and the versions that they were written from, as many as a record may name.
+
+    After the bases comes the newest of each author: a reader who does not see the versions between would
+    take it for current.
+    """
+    ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
+    first = ancestry.newest(bases)
+    before = ancestry.upto(first)
+    older = [one.record for one in held if one.record.id in before]
+    by_author = {record.author: record.id for record in reversed(older)}
+    ordered = dict.fromkeys((*first, *by_author.values(), *(record.id for record in older)))
+    return tuple(ordered)[:REPLACES]
+
+
+def note_on_others(db: sqlite3.Connection, item: Cid) -> tuple[str, ...]:
+    """Tell that an item has several current versions."""
+    heads = sum(one.head for one in versions(db, item))
+    if heads < 2:
+        return ()
+    step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
+    return (Notice(f"it has {heads} current versions now", step),)

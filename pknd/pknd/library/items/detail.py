@@ -1,0 +1,121 @@
+"""Item in full: its fields, the comments on it, its versions, its text."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+
+from pkn_protocol.control.items import (
+    Contributor,
+    ItemDetail,
+    Linked,
+    Reference,
+    TextState,
+)
+from pkn_protocol.records import model
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.bookmarks import has_page
+from pknd.library.authoring.bookmarks import is_feed_entry
+from pknd.library.items.cuttings import cuttings_of, origin_of
+from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
+from pknd.library.items.summaries import Holders, summary_of
+from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import lost_original
+from pknd.storage.store.records.lookup import Held, backlinks, versions
+from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.sources.feeds import enclosures_of
+from pknd.storage.store.sources.web_pages import page_text
+
+_MOST_BACKLINKS = 50
+
+
+def detail_of(
+    db: sqlite3.Connection, files: BlockFiles, held: Held, view: PeopleView, holders: Holders, *, now: int
+) -> ItemDetail:
+    """Describe an item in full; nothing is fetched. `now` in ms since 1970."""
+    record, item = held.record, held.record.body
+    if not isinstance(item, model.Item):
+        raise TypeError(f"a {record.kind} is not an item")
+    summary = summary_of(db, held, view, holders)
+    all_versions = versions(db, record.item_id)
+    contributors = dict.fromkeys(one.record.author for one in reversed(all_versions) if one.shown)
+    cuttings = cuttings_of(db, all_versions, view)
+    cut = {one.id for one in cuttings}
+    text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
+    said = remarks_on(db, record.item_id, now=now)
+    if item.payload is None or not is_text(item.payload):
+        state = TextState.NONE
+    elif text is None:
+        state = TextState.UNREACHABLE
+    else:
+        state = TextState.CUT if item.payload.size > SHOWN_TEXT_BYTES else TextState.WHOLE
+    return ItemDetail(
+        id=summary.id,
+        item=summary.item,
+        kind=summary.kind,
+        title=summary.title,
+        author=summary.author,
+        author_name=summary.author_name,
+        author_claimed=summary.author_claimed,
+        by=record.by.hex(),
+        trust=summary.trust,
+        distance=summary.distance,
+        time=record.time,
+        dated=record.dated,
+        expires=record.expires,
+        tags=item.tags,
+        lang=item.lang,
+        excerpt=item.excerpt,
+        audience=summary.audience,
+        url=item.url,
+        name=item.name,
+        media_type=summary.media_type,
+        size=summary.size,
+        payload_cid=None if item.payload is None else cid_text(item.payload.cid),
+        have_payload=summary.have_payload,
+        sources=summary.sources,
+        verified=True,
+        replaces=tuple(map(cid_text, record.replaces)),
+        derived_from=None if item.derived_from is None else cid_text(item.derived_from),
+        links=tuple(map(cid_text, item.links)),
+        heads=tuple(cid_text(version.record.id) for version in all_versions if version.head),
+        versions=len(all_versions),
+        contributors=tuple(
+            Contributor(*named(view, author), own=author == view.me) for author in contributors
+        ),
+        comments=comments_of(db, said.comments, view, versions={v.record.id for v in all_versions}),
+        ratings=ratings_of(said, view),
+        backlinks=tuple(
+            Reference(
+                cid_text(other.record.item_id),
+                other.record.body.title,
+                stranger=other.record.author not in view.distances,
+                author=did_key(other.record.author),
+            )
+            for other in backlinks(db, record.item_id, most=_MOST_BACKLINKS)
+            if isinstance(other.record.body, model.Item) and cid_text(other.record.item_id) not in cut
+        ),
+        linked=tuple(_linked(db, item)),
+        text=text,
+        text_state=state,
+        page_text=page_text(db, record),
+        has_page=has_page(record),
+        from_feed=is_feed_entry(db, held),
+        enclosures=len(enclosures_of(db, record.item_id)),
+        cuttings=cuttings,
+        cut_from=origin_of(db, item, view),
+        lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,
+        tags_by=tags_of(said.taggings, view),
+        shares=shares_of(said.shares, view),
+    )
+
+
+def _linked(db: sqlite3.Connection, item: model.Item) -> Iterator[Linked]:
+    for cid in item.links:
+        held = next((one for one in versions(db, cid) if one.head), None)
+        if held is not None and isinstance(other := held.record.body, model.Item):
+            media_type = None if other.payload is None else other.payload.type
+            yield Linked(cid_text(cid), other.title, other.name, media_type)

@@ -1,0 +1,54 @@
+"""The versions of an item, as they are listed and named."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.items import History, Version
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.model import Item, Record
+from pknd.library.authoring.references import version_numbers
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held, versions
+
+
+def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
+    """The versions held of an item, newest first."""
+    item = held.record.item_id
+    found = versions(db, item)
+    numbers = version_numbers(found, item)
+    found.sort(key=lambda one: numbers[one.record.id], reverse=True)
+    shapes = (version_of(one, numbers[one.record.id], view) for one in found)
+    return History(cid_text(item), tuple(shapes))
+
+
+def version_of(held: Held, number: int, view: PeopleView) -> Version:
+    """The shape of a version."""
+    record, item = held.record, held.record.body
+    if not isinstance(item, Item):
+        raise TypeError(f"a {record.kind} is no item")
+    name, claimed = view.name(record.author)
+    cid = cid_text(record.id)
+    return Version(
+        id=cid,
+        time=record.time,
+        author=did_key(record.author),
+        author_name=name,
+        author_claimed=claimed,
+        title=item.title,
+        size=0 if item.payload is None else item.payload.size,
+        replaces=tuple(map(cid_text, record.replaces)),
+        head=held.head,
+        own=record.author == view.me,
+        # The id of an item's first version is the item's, and means the newest.
+        ref=cid if held.head or record.item is not None else cid + FIRST_VERSION,
+        number=number,
+        hidden=None if held.shown else _why_hidden(record, view),
+    )
+
+
+def _why_hidden(record: Record, view: PeopleView) -> str:
+    if not record.understood:
+        return "newer"
+    return "not-author" if record.author in view.distances else "stranger"

@@ -1,0 +1,196 @@
+"""Texts by several people, as the control API has them: merge, cut, and compare versions."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TypeVar
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Published
+from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.text.ancestry import MergedVersions, merge_versions
+from pkn_protocol.text.cuttings import has_lines, with_left_out
+from pkn_protocol.text.differences import unified_diff
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.merge import marks_left
+from pknd.base.errors import DomainError
+from pknd.library.authoring.cut import capture_cutting, cutting_draft
+from pknd.library.authoring.drafts import notes_on
+from pknd.library.authoring.merge import Merging, merged_draft, plan_merge
+from pknd.library.authoring.publisher import Publisher
+from pknd.library.authoring.references import find_item, find_version, version_before, version_numbers
+from pknd.library.authoring.secret_check import check_secret
+from pknd.library.authoring.stated_circles import with_circle
+from pknd.library.items.history import version_of
+from pknd.library.items.service import Items
+from pknd.library.items.texts import MissingText, VersionTexts, known_text
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, versions
+
+T = TypeVar("T")
+
+
+class Pages:
+    """`items` has the contents, and says what was written."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        publisher: Publisher,
+        items: Items,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._people = people
+        self._config = config
+
+    async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
+        """Merge versions of an item; while there are conflicts nothing is written."""
+        me, store = self._env.keys.author, self._env.store
+        merging = await store.read(lambda db: plan_merge(db, ref, request.others, me))
+        texts = VersionTexts(self._env, self._items.contents, timeout_s)
+        for one in merging.versions:
+            await texts.need(one)
+        _check_new(merging, texts)
+        merged = tuple(
+            cid_text(one.record.id) + (FIRST_VERSION if one.record.item is None else "")
+            for one in merging.versions
+        )
+        item = cid_text(merging.held.record.item_id)
+        text = request.text
+        if text is None:
+            for one in merging.others:
+                await _add_left_out(texts, one, merging.cut_from(one))
+            found = await self._merged(merging, texts)
+            if found.merged.conflicts:
+                return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
+            text = found.merged.text
+        else:
+            await asyncio.to_thread(check_secret, None, text, merging.audience)
+            _check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
+        written = text
+        draft, notes = await store.read(
+            lambda db: merged_draft(db, merging, written, request.title, texts.known.get)
+        )
+        [made] = await self._publisher.publish([draft])
+        return Merged(item, merged, published=await self._items.told(made.record, notes))
+
+    async def cut(self, ref: str, request: CutRequest) -> Published:
+        """Publish a part of an item as one's own, with where it comes from."""
+        store, me, default = self._env.store, self._env.keys.author, self._config.config.default_audience
+        held = await store.read(lambda db: find_item(db, ref))
+        if request.audience is not None:
+            request = replace(request, audience=find_audience(self._people.view, request.audience))
+        captured = await asyncio.to_thread(capture_cutting, held, request)
+        captured = with_circle(captured, self._people.view, request.audience)
+        draft, notes = await store.read(
+            lambda db: cutting_draft(db, held, captured, request, me=me, default=default)
+        )
+        await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
+        [made] = await self._publisher.publish([draft])
+        return await self._items.told(made.record, (*notes_on(captured), *notes))
+
+    async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
+        """Compare two versions of an item: the last change where none are named."""
+
+        def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int]]:
+            held = find_item(db, ref)
+            new = held if after is None else find_version(db, held, after)
+            old = version_before(db, new) if before is None else find_version(db, held, before)
+            return old, new, version_numbers(versions(db, held.record.item_id), held.record.item_id)
+
+        old, new, numbers = await self._env.store.read(find)
+        texts = VersionTexts(self._env, self._items.contents, timeout_s)
+        one, other = await texts.need(old), await texts.need(new)
+        shapes = [version_of(held, numbers[held.record.id], self._people.view) for held in (old, new)]
+        names = tuple(f"version {shape.number}" for shape in shapes)
+        diff = await _bounded(partial(unified_diff, one, other, (names[0], names[1])))
+        tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
+        return Changes(
+            cid_text(old.record.item_id),
+            shapes[0],
+            shapes[1],
+            diff,
+            tuple(tag for tag in tags[1] if tag not in tags[0]),
+            tuple(tag for tag in tags[0] if tag not in tags[1]),
+        )
+
+    async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:
+        view, ages = self._people.view, {one.record.id: one.record.time for one in merging.known}
+
+        def name(cid: Cid) -> str:
+            held = next(one for one in merging.versions if one.record.id == cid)
+            number = merging.numbers.get(cid)
+            author = "you" if held.record.author == view.me else view.name(held.record.author)[0]
+            plain = " ".join("".join(char for char in author if char.isprintable()).split())
+            return f"{'cutting' if number is None else f'version {number}'} by {plain}"
+
+        work = partial(
+            merge_versions,
+            merging.ancestry,
+            [one.record.id for one in merging.versions],
+            known_text(texts.known),
+            age=lambda cid: (ages.get(cid, 0), bytes(cid)),
+            name=name,
+        )
+        while True:
+            try:
+                return await _bounded(work)
+            except MissingText as missing:
+                await texts.look_for(missing.cid)
+
+
+def _check_new(merging: Merging, texts: VersionTexts) -> None:
+    """Refuse to merge cuttings that were merged before, or that only leave out."""
+    if not merging.others or len(merging.own) > 1:
+        return
+    whole = texts.known[merging.own[0].record.id] or ""
+    if all(has_lines(whole, texts.known[one.record.id] or "") for one in merging.others):
+        raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: the item has all of it already")
+
+
+async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
+    """Have a cutting count as the whole text with its changes: what it left out is not to go."""
+    if origin is not None:
+        await texts.look_for(origin)
+        whole, part = texts.known[origin], texts.known[cutting.record.id]
+        if whole is not None and part is not None:
+            texts.known[cutting.record.id] = await _bounded(partial(with_left_out, whole, part))
+
+
+async def _bounded(work: Callable[[], T]) -> T:
+    """Compare texts in a thread.
+
+    Raises:
+        DomainError: it would take too long.
+    """
+    try:
+        return await asyncio.to_thread(work)
+    except TooDifferent:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            "the versions are too long and too different to be compared",
+            "get them as files, and compare those",
+        ) from None
+
+
+def _check_marks(text: str, sources: Sequence[str]) -> None:
+    if marks := marks_left(text, sources):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{marks} marks of conflicts are still in the text",
+            "keep one wording of each, and take out the lines that begin with <<<<<<<, ======= and >>>>>>>",
+        )

@@ -1,0 +1,106 @@
+"""How remarks on an item look in the control API."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+
+from pkn_protocol.control.items import (
+    Comment,
+    RatingBy,
+    Ratings,
+    ShareBy,
+    TagBy,
+)
+from pkn_protocol.records import model
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.relayed import name_passed_on
+from pknd.storage.store.records.remarks import Remarks, name_of, times_of
+
+
+def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
+    """The did:key of a person, what to call them, and whether they only claim that name."""
+    name, claimed = view.name(author)
+    return did_key(author), name, claimed
+
+
+def _writer_of(db: sqlite3.Connection, view: PeopleView, remark: model.Record) -> tuple[str, str, bool]:
+    """As `named`; of somebody who is not known here, the name that came with the remarks that others pass on.
+
+    Only sealed remarks are passed on.
+    """
+    author = remark.author
+    if remark.audience is not None and author not in view.names and view.petname(author) is None:
+        name = name_passed_on(db, author)
+        if name is not None:
+            return did_key(author), name, True
+    return named(view, author)
+
+
+def comments_of(
+    db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
+) -> tuple[Comment, ...]:
+    """Comments in the order in which they were first written. `versions` are the item's: a comment on
+    anything else is a reply."""
+    newest: dict[tuple[AuthorId, Cid], model.Record] = {}
+    names: dict[Cid, Cid] = {}
+    for held in comments:
+        name = name_of(held.record)
+        # Two edits at once leave two versions: the later one counts.
+        newest[held.record.author, name] = held.record
+        names |= dict.fromkeys((held.record.id, *held.record.replaces), name)
+    written = times_of(db, [name for (_, name), record in newest.items() if record.id != name])
+    called = {record.author: _writer_of(db, view, record) for record in newest.values()}
+    shown = []
+    for (author, name), record in newest.items():
+        if not isinstance(record.body, model.Comment):
+            continue
+        about = record.body.about
+        is_reply = about not in versions and about != record.item
+        voucher = view.introducers.get(author)
+        comment = Comment(
+            cid_text(name),
+            *called[author],
+            written.get(name, record.time),
+            record.body.text,
+            own=author == view.me,
+            reply_to=cid_text(names.get(about, about)) if is_reply else None,
+            distance=view.distances.get(author),
+            voucher=None if voucher in (None, author) else did_key(voucher),
+            edited=None if record.id == name else record.time,
+            in_circle=record.audience in view.circles,
+        )
+        shown.append(comment)
+    return tuple(sorted(shown, key=lambda one: (one.time, one.id)))
+
+
+def ratings_of(said: Remarks, view: PeopleView) -> Ratings:
+    """The ratings by the user and people near as one mean and the newest ones."""
+    count, total = said.rated
+    by = (RatingBy(*named(view, author), author == view.me, value) for author, value in said.ratings)
+    return Ratings(total / count if count else None, count, tuple(by))
+
+
+def tags_of(taggings: Sequence[Held], view: PeopleView) -> tuple[TagBy, ...]:
+    return tuple(
+        TagBy(tag, *named(view, held.record.author), held.record.author == view.me)
+        for held in taggings
+        if isinstance(held.record.body, model.Tagging)
+        for tag in held.record.body.tags
+    )
+
+
+def shares_of(shares: Sequence[Held], view: PeopleView) -> tuple[ShareBy, ...]:
+    return tuple(
+        ShareBy(
+            cid_text(name_of(held.record)),
+            *named(view, held.record.author),
+            held.record.author == view.me,
+            held.record.time,
+            held.record.body.note,
+        )
+        for held in shares
+        if isinstance(held.record.body, model.Share)
+    )

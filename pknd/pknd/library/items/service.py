@@ -1,0 +1,316 @@
+"""Items as the control API has them: publish, edit, retract, list, show, content, history, tags."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Comment as CommentShape
+from pkn_protocol.control.items import (
+    EditRequest,
+    FetchSummary,
+    History,
+    ItemDetail,
+    Published,
+    PublishRequest,
+    Reference,
+    Retracted,
+    TagCount,
+    Tags,
+)
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.summaries import ItemList, ListFilter
+from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.search.believed import is_text
+from pknd.base.errors import DomainError
+from pknd.base.services import PayloadContent
+from pknd.formats.capture.tags import clean_tags
+from pknd.library.authoring.drafts import notes_on
+from pknd.library.authoring.edit import edited, links_after
+from pknd.library.authoring.payloads import keeps_place
+from pknd.library.authoring.publish import Unchanged, prepare
+from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.library.authoring.references import find_item, find_record
+from pknd.library.authoring.remarks import Remarks
+from pknd.library.authoring.retract import Retracting
+from pknd.library.authoring.secret_check import check_secret
+from pknd.library.authoring.sources import note_on_edit
+from pknd.library.authoring.successors import continued, note_on_others
+from pknd.library.authoring.web_pages import PageFetcher, WebPage
+from pknd.library.items.bookmarks import BookmarkList
+from pknd.library.items.content_reader import ContentReader
+from pknd.library.items.detail import detail_of
+from pknd.library.items.history import history_of
+from pknd.library.items.media import Media
+from pknd.library.items.remarks import comments_of
+from pknd.library.items.summaries import Holders, summary_of
+from pknd.network.contents.fetcher import Fetcher
+from pknd.social.people.references import find_person
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts, versions
+from pknd.storage.store.sources.source_files import move_source, put_sources
+
+RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
+"""What is like an item, at most so many."""
+_MOST_RELATED = 3
+_PLACE = "it may still say where it was taken: pkn cannot clean this format"
+_SEALED = "sealed"
+"""Filter for all that is not public."""
+_FETCH_SECONDS = 30.0
+"""For a content that an edit keeps, and that is not on this machine."""
+
+
+class Items:
+    """Items of the control API. `holders` says who is online, `related` finds similar items."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        publisher: Publisher,
+        remarks: Remarks,
+        fetcher: Fetcher,
+        media: Media,
+        pages: PageFetcher,
+        *,
+        holders: Callable[[], Holders],
+        related: RelatedTo,
+        clock_warning: Callable[[], str | None] = lambda: None,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._remarks = remarks
+        self._people = people
+        self._holders = holders
+        self._config = config
+        self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
+        self._related = related
+        self._media = media
+        self._pages = pages
+        self._bookmarks = BookmarkList(env.store.files)
+        self._retracting = Retracting(env, people, publisher)
+        self._clock_warning = clock_warning
+
+    async def publish(self, request: PublishRequest) -> Published:
+        """Publish an item. A file or an address that is published already gets its next version, or none if
+        it is unchanged."""
+        default, publisher, me = self._config.config.default_audience, self._publisher, self._env.keys.author
+        if request.audience is not None:
+            request = replace(request, audience=find_audience(self._people.view, request.audience))
+        page = WebPage()
+        if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
+            page = await self._pages.fetch(request.url)
+        ready = await asyncio.to_thread(
+            prepare, self._env.store, publisher, request, page, me=me, default=default
+        )
+        if isinstance(ready, Unchanged):
+            if ready.moved is not None:
+                old, new = ready.moved
+                await self._env.store.write(lambda db: move_source(db, old, new))
+            if returned := ready.returned:
+                await self._env.store.write(lambda db: put_sources(db, returned))
+            return await self.told(ready.record, ready.notes, unchanged=True)
+        planned, made = ready
+        if made is None:
+            [made] = await publisher.publish([planned.draft])
+        else:
+            await publisher.write([made])
+        place = await asyncio.to_thread(self._note_on_place, made.draft)
+        return await self.told(made.record, (*notes_on(made.draft.captured), *planned.notes, *place))
+
+    async def edit(self, ref: str, request: EditRequest) -> Published:
+        me, store = self._env.keys.author, self._env.store
+        named = await store.read(lambda db: find_record(db, ref))
+        if isinstance(named.record.body, Comment):
+            return await self._remarks.edit(named, request)
+        going = await store.read(lambda db: continued(db, ref, request, me))
+        held, item = going.held, going.item
+        if request.path is None and request.text is None and item.payload is not None:
+            await self.contents.need(held, _FETCH_SECONDS)
+        audience = held.record.audience or PUBLIC
+        await asyncio.to_thread(check_secret, request.path, request.text, audience)
+        captured = await asyncio.to_thread(edited, store, held, item, request, self._people.view)
+        links = await store.read(lambda db: links_after(db, held, item, captured, request))
+        is_same = captured.data is None and captured.path is None and item.payload is not None
+        if is_same:
+            captured = replace(captured, text=await self._media.text(held))
+        draft = Draft(
+            captured,
+            audience,
+            item=held.record.item_id,
+            replaces=going.replaces,
+            links=links,
+            same_as=held.record if is_same else None,
+            derived_from=item.derived_from,
+        )
+        [made] = await self._publisher.publish([draft])
+        note = await store.read(lambda db: note_on_edit(db, held.record.item_id, request.path))
+        return await self.told(made.record, (*notes_on(captured), *note))
+
+    async def comment(self, ref: str) -> CommentShape:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> CommentShape:
+            held = find_record(db, ref)
+            if not isinstance(held.record.body, Comment):
+                raise DomainError(ErrorCode.CONFLICT, f"{ref} is no comment")
+            about = {version.record.id for version in versions(db, held.record.item_id)}
+            [shown] = comments_of(db, [held], view, versions=about)
+            return shown
+
+        return await self._env.store.read(work)
+
+    async def retract(self, ref: str) -> Retracted:
+        return await self._retracting.one(ref)
+
+    def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
+        return self._retracting.several(request)
+
+    async def listed(self, wanted: ListFilter) -> ItemList:
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> ItemList:
+            found = listed(
+                db,
+                _filter(db, wanted, view, self._env),
+                limit=wanted.limit + 1,
+                before=_cursor(wanted.cursor),
+            )
+            page = found[: wanted.limit]
+            more = len(found) > wanted.limit
+            return ItemList(
+                tuple(summary_of(db, held, view, holders) for held in page),
+                f"{page[-1].record.time}.{page[-1].rowid}" if more else None,
+            )
+
+        return await self._env.store.read(work)
+
+    async def bookmarks(self, wanted: BookmarkFilter) -> Bookmarks:
+        view, now = self._people.view, self._env.now()
+        return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
+
+    async def show(self, ref: str, *, fetch: bool, timeout_s: float) -> ItemDetail:
+        held = await self._env.store.read(lambda db: find_item(db, ref))
+        item = held.record.body
+        # A film is fetched by those who watch it, from where they are.
+        if fetch and isinstance(item, Item) and item.payload is not None and is_text(item.payload):
+            # The summary is shown even where the content would not fit.
+            with contextlib.suppress(DomainError):
+                await self.contents.bring(held, timeout_s)
+        view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
+
+        def work(db: sqlite3.Connection) -> ItemDetail:
+            detail = detail_of(db, files, held, view, holders, now=now)
+            others = [
+                Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
+                for one in self._related(db, held, _MOST_RELATED)
+                if isinstance(one.record.body, Item)
+            ]
+            return replace(detail, related=tuple(others))
+
+        detail, facts = await self._env.store.read(work), await self._media.facts(held)
+        return replace(
+            detail,
+            width=facts.width,
+            height=facts.height,
+            duration_ms=facts.duration_ms,
+            pages=facts.pages,
+            cover=facts.cover,
+        )
+
+    async def small_picture(self, ref: str) -> bytes | None:
+        held = await self._env.store.read(lambda db: find_item(db, ref))
+        return await self._media.small_picture(held)
+
+    async def payload(
+        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None
+    ) -> PayloadContent:
+        return await self.contents.payload(ref, timeout_s=timeout_s, first=first, last=last)
+
+    def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
+        return self.contents.fetch(ref, timeout_s=timeout_s)
+
+    async def history(self, ref: str) -> History:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> History:
+            return history_of(db, find_item(db, ref), view)
+
+        return await self._env.store.read(work)
+
+    async def tags(self, *, author: str | None, limit: int) -> Tags:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> Tags:
+            who = None if author is None else find_person(db, view, author)
+            return Tags(tuple(TagCount(tag, count) for tag, count in tag_counts(db, who, limit=limit)))
+
+        return await self._env.store.read(work)
+
+    def _note_on_place(self, draft: Draft) -> tuple[str, ...]:
+        if draft.audience == PRIVATE or draft.traces or self._publisher.keep_metadata:
+            return ()
+        return (_PLACE,) if keeps_place(draft.captured) else ()
+
+    async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
+        """Describe what was written; `notes` are for the user."""
+        item = record.body
+        if record.item is not None:
+            notes += await self._env.store.read(lambda db: note_on_others(db, record.item_id))
+        audience = record.audience or PUBLIC
+        if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
+            notes = (*notes, warning)
+        view = self._people.view
+        return Published(
+            id=cid_text(record.id),
+            kind=record.kind,
+            title=item.title if isinstance(item, Item) else "",
+            time=record.time,
+            size=item.payload.size if isinstance(item, Item) and item.payload is not None else 0,
+            audience=audience_label(view, audience),
+            item=cid_text(record.item_id),
+            readers=None if audience == PUBLIC else len(view.readers(audience)),
+            warnings=notes,
+            unchanged=unchanged,
+        )
+
+
+def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: Environment) -> Filter:
+    author = view.me if wanted.mine else None
+    if wanted.author is not None:
+        author = find_person(db, view, wanted.author)
+    audience = wanted.audience
+    if audience not in (None, _SEALED):
+        audience = find_audience(view, audience)
+    # What sites write would hide what the user wrote.
+    return Filter(
+        clean_tags(wanted.tags),
+        author,
+        wanted.kind,
+        wanted.since,
+        audience,
+        env.now(),
+        feeds=not wanted.mine,
+        unanswered=wanted.unanswered,
+    )
+
+
+def _cursor(text: str | None) -> tuple[int, int] | None:
+    if text is None:
+        return None
+    time, _, row = text.partition(".")
+    if not (time.isdigit() and row.isdigit() and len(text) < 40):
+        raise DomainError(ErrorCode.BAD_REQUEST, "the cursor does not come from an earlier page")
+    return int(time), int(row)

@@ -1,0 +1,318 @@
+"""Queue of stored items not yet checked for news and for matches with saved questions.
+
+It is done in the order of arrival and apart from the storing, which it does not hold up. What was not looked
+at when the daemon ended is looked at when it starts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TypeAlias
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.news import WatchMatch
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.filters import split_filters
+from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.library.items.summaries import Holders, fields_of, summary_of
+from pknd.library.news.questions import Question, Questions
+from pknd.library.search.texts import Texts
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import query_languages
+from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
+from pknd.storage.store.news.unread import FoundNews, last_look, put_news
+from pknd.storage.store.news.watches import SavedWatch, saved_watches
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, Held, get, get_row
+from pknd.storage.store.records.relayed import passed_on_by
+from pknd.storage.store.sources.feeds import is_feed_news
+
+MOST_WATCHING = 64
+"""Streams of matches at once; each costs a look at whatever comes, and a queue."""
+MATCHES_WAITING = 256
+"""Matches that wait for whoever reads them; what comes while there is no room is counted, not kept."""
+_AT_ONCE = 500
+_LOOKED_AT_KEPT = 1_000
+"""Arrivals without news are forgotten by so many: a write for each would cost more than to look again."""
+
+
+@dataclass(slots=True, eq=False)
+class Watcher:
+    """Reader of matches as they arrive; `missed` counts those that found the queue full."""
+
+    question: Question
+    queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCHES_WAITING))
+    missed: int = 0
+
+    def tell(self, match: WatchMatch) -> None:
+        try:
+            self.queue.put_nowait(match)
+        except asyncio.QueueFull:
+            self.missed += 1
+
+
+_Asked: TypeAlias = dict[int | Watcher, Question]
+"""Standing questions: saved ones by their numbers, and those of whoever reads matches now."""
+
+
+@value_class
+class _Looked:
+    """Result of a check: the last arrival, the news, and the matches for each reader."""
+
+    upto: int
+    count: int
+    news: tuple[FoundNews, ...]
+    told: tuple[tuple[Watcher, WatchMatch], ...]
+
+
+class Gatherer:
+    """`may_know` says whether a question is for the user."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        holders: Callable[[], Holders],
+        may_know: Callable[[sqlite3.Connection, Held], bool],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._holders = holders
+        self._config = config
+        self._may_know = may_know
+        self._texts = Texts(env.store.files)
+        self._upto = 0
+        self._forgotten = 0
+        self._came = asyncio.Event()
+        self._done = asyncio.Event()
+        self._looking = asyncio.Lock()
+        self._asked: tuple[_Asked, frozenset[str], Questions[int | Watcher]] | None = None
+        self._watchers: set[Watcher] = set()
+        self._followers: set[asyncio.Event] = set()
+
+    async def run(self) -> None:
+        """Check arrivals as long as the daemon runs."""
+        self._env.store.arrivals.watch(self._wake)
+        self._wake()
+        while True:
+            await self._came.wait()
+            self._came.clear()
+            while await self._look():
+                pass
+            if not self._came.is_set():
+                self._done.set()
+
+    async def caught_up(self, *, seconds: float) -> None:
+        """Wait until all earlier arrivals are checked, for a limited time."""
+        try:
+            async with asyncio.timeout(seconds):
+                await self._done.wait()
+        except TimeoutError:
+            return
+
+    async def add_watcher(self, watcher: Watcher) -> None:
+        """Tell a reader of matches from now on, including all that is stored after this returns.
+
+        Raises:
+            DomainError: too many are told already.
+        """
+        # A look that is under way knows nothing of them.
+        async with self._looking:
+            if len(self._watchers) >= MOST_WATCHING:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"{MOST_WATCHING} questions are being watched already, the maximum",
+                    Notice("end one of them", NextStep(Step.SAVE_WATCH)),
+                )
+            self._watchers.add(watcher)
+
+    def remove_watcher(self, watcher: Watcher) -> None:
+        self._watchers.discard(watcher)
+
+    def add_follower(self, event: asyncio.Event) -> None:
+        """Set an event whenever there is something new."""
+        self._followers.add(event)
+
+    def remove_follower(self, event: asyncio.Event) -> None:
+        self._followers.discard(event)
+
+    def wake_followers(self) -> None:
+        """Tell the followers of something new that is no item."""
+        for event in self._followers:
+            event.set()
+
+    def _wake(self) -> None:
+        self._came.set()
+        self._done.clear()
+
+    async def _look(self) -> bool:
+        """Check the next arrivals; whether there may be more."""
+        async with self._looking:
+            return await self._look_on()
+
+    async def _look_on(self) -> bool:
+        watchers = tuple(self._watchers)
+        looked = await self._env.store.read(lambda db: self._looked(db, watchers))
+        if looked.count == 0:
+            return False
+        if looked.news:
+            await self._env.store.write(lambda db: put_news(db, looked.news, upto=looked.upto))
+            self._forgotten = looked.upto
+        elif looked.upto - self._forgotten >= _LOOKED_AT_KEPT:
+            await self._env.store.write(lambda db: forget_arrivals(db, looked.upto))
+            self._forgotten = looked.upto
+        self._upto = looked.upto
+        for watcher, match in looked.told:
+            watcher.tell(match)
+        if looked.news:
+            self.wake_followers()
+        return looked.count == _AT_ONCE
+
+    def _looked(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> _Looked:
+        arrivals = arrivals_after(db, self._upto, limit=_AT_ONCE)
+        view, holders = self._people.view, self._holders()
+        trusted, blocked = view.trusted, view.blocked
+        questions = self._questions(db, watchers)
+        news: list[FoundNews] = []
+        told: list[tuple[Watcher, WatchMatch]] = []
+        for came in arrivals:
+            if not came.shown or came.author in blocked:
+                continue
+            try:
+                # A version that was replaced is not shown, but tells whether the newer one is a change.
+                reason = self._reason(db, came, view, trusted)
+                matching = self._matching(db, came, view, questions) if questions and came.head else {}
+            except (sqlite3.Error, OSError):
+                raise
+            except Exception as error:
+                # Whatever is the matter with one, those behind it are looked at.
+                log.failure("news.not_looked_at", error, arrival=came.seq)
+                continue
+            saved = tuple(key for key in matching if isinstance(key, int))
+            if reason is not None or saved:
+                news.append(FoundNews(came.seq, came.rowid, reason, saved))
+            for key, confirmed in matching.items():
+                if isinstance(key, Watcher) and (held := get_row(db, came.rowid)) is not None:
+                    told.append((key, _match(db, held, view, holders, confirmed=confirmed)))
+        upto = arrivals[-1].seq if arrivals else self._upto
+        return _Looked(upto, len(arrivals), tuple(news), tuple(told))
+
+    def _questions(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> Questions[int | Watcher]:
+        """Collect the questions that are asked now; read again only if they or the stored languages have
+        changed."""
+        asked: _Asked = {w.number: _question(w) for w in saved_watches(db)}
+        asked.update({watcher: watcher.question for watcher in watchers})
+        langs = frozenset(query_languages(db, self._config.config.lang) if asked else ())
+        if self._asked is None or self._asked[:2] != (asked, langs):
+            self._asked = asked, langs, Questions(asked, langs)
+        return self._asked[2]
+
+    def _matching(
+        self, db: sqlite3.Connection, came: Came, view: PeopleView, questions: Questions[int | Watcher]
+    ) -> dict[int | Watcher, bool]:
+        held, now = get_row(db, came.rowid), self._env.now()
+        if held is None:
+            return {}
+        return questions.matching(
+            db,
+            came.seq,
+            held,
+            # What is kept is shown when its time has come.
+            now=lambda key: max(now, came.time) if isinstance(key, int) else now,
+            doubted=came.author in view.doubted,
+            text_of=self._text_of,
+        )
+
+    def _text_of(self, db: sqlite3.Connection, held: Held) -> str | None:
+        try:
+            return self._texts.of(db, held)
+        except OSError as error:
+            # One file that cannot be read must not keep everything behind it from being looked at.
+            log.failure("news.unreadable", error, record=held.rowid)
+            return None
+
+    def _reason(
+        self, db: sqlite3.Connection, came: Came, view: PeopleView, trusted: frozenset[AuthorId]
+    ) -> Reason | None:
+        in_circle = _is_in_circle(db, came, view)
+        near = in_circle or came.author in view.distances
+        remark = came.kind if came.kind in REMARKS else ""
+        if remark and not near:
+            # Readers of a sealed item may be strangers to each other, but not to its author.
+            near = not passed_on_by(db, came.rowid).isdisjoint(view.distances)
+        arrival = Arrival(
+            own=came.author == view.me,
+            trusted=in_circle or came.author in trusted,
+            near=near,
+            remark=remark,
+            told_before=bool(remark) and near and _was_told(db, came),
+            cutting=near and came.derived and _is_cutting_of_mine(db, came, view.me),
+            question=came.kind == "question",
+            later=came.later,
+            feed=came.author == view.me and is_feed_news(db, came.item, later=came.later),
+            took_part=came.later and _took_part(db, came.item, view.me, wrote=remark in ("rating", "share")),
+        )
+
+        def may_know() -> bool:
+            held = get_row(db, came.rowid)
+            return held is not None and self._may_know(db, held)
+
+        return reason_for(arrival, may_know)
+
+
+def _question(saved: SavedWatch) -> Question:
+    words, _ = split_filters(saved.query)
+    return Question(words, Filter(saved.tags, saved.author, saved.kind, saved.since), saved.after)
+
+
+def _is_in_circle(db: sqlite3.Connection, came: Came, view: PeopleView) -> bool:
+    """Tell whether an arrival is for a named circle that the user is in."""
+    if not view.circles:
+        return False
+    row = db.execute("SELECT audience FROM record WHERE rowid = ?", (came.rowid,)).fetchone()
+    return row is not None and row[0] in view.circles
+
+
+def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> bool:
+    held = get_row(db, came.rowid)
+    item = None if held is None else held.record.body
+    if not isinstance(item, Item) or item.derived_from is None:
+        return False
+    # The item is named by its first version, or by the one that was read.
+    origin = get(db, item.derived_from)
+    return _took_part(db, item.derived_from if origin is None else origin.record.item_id, me)
+
+
+def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool = False) -> bool:
+    """Tell whether the user wrote a version of an item, or (unless `wrote`) something about it."""
+    condition = f"kind IN ({ITEM_KIND_LIST})" if wrote else "kind <> 'retraction'"
+    row = db.execute(
+        f"SELECT 1 FROM record WHERE item = ? AND author = ? AND {condition} LIMIT 1",  # noqa: S608
+        (item, me),
+    ).fetchone()
+    return row is not None
+
+
+def _was_told(db: sqlite3.Connection, came: Came) -> bool:
+    """Tell whether a remark changes one that was here when the user looked last."""
+    looked, held = last_look(db), get_row(db, came.rowid)
+    if looked is None or held is None:
+        return False
+    before = (get(db, cid) for cid in held.record.replaces)
+    return any(one is not None and one.received <= looked for one in before)
+
+
+def _match(
+    db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders, *, confirmed: bool
+) -> WatchMatch:
+    return WatchMatch(**fields_of(summary_of(db, held, view, holders)), confirmed=confirmed)

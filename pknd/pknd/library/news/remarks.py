@@ -1,0 +1,51 @@
+"""Remarks as the news tell them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.control.items import Comment, ShareBy
+from pkn_protocol.records import model
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.values import value_class
+from pknd.library.items.remarks import comments_of, named, shares_of
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held, get
+
+
+@value_class
+class ToldRemark:
+    """The keys of `NewsLine` that are about a remark."""
+
+    kind: str = ""
+    comment: Comment | None = None
+    shared: ShareBy | None = None
+    value: int | None = None
+
+
+NO_REMARK = ToldRemark()
+
+
+def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view: PeopleView) -> ToldRemark:
+    """Word a comment, rating or share; `about` are the versions of its item."""
+    match held.record.body:
+        case model.Comment(answered):
+            [comment] = comments_of(db, [held], view, versions={one.record.id for one in about})
+            kind = "answer" if about[0].record.kind == "question" else "comment"
+            if comment.reply_to is not None:
+                other = get(db, answered)
+                kind = "reply" if other is not None and other.record.author == view.me else "comment"
+            return ToldRemark(kind, comment)
+        case model.Rating(_, value):
+            return ToldRemark("rating", _in_words(held, f"{value} of 5", view), value=value)
+        case model.Share(_, note):
+            [shared] = shares_of([held], view)
+            return ToldRemark("share", _in_words(held, note, view), shared)
+    raise TypeError(f"a {held.record.kind} is no news")
+
+
+def _in_words(held: Held, text: str, view: PeopleView) -> Comment:
+    """A rating or share for programs that know comments alone."""
+    record = held.record
+    return Comment(cid_text(record.id), *named(view, record.author), record.time, text)

@@ -1,0 +1,286 @@
+"""News and saved questions for the control API (SPEC, Search, News)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Callable
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.news import (
+    MOST_WATCHES,
+    WATCH_NAME_CHARS,
+    News,
+    NewsLine,
+    NewsReason,
+    Seen,
+    Watch,
+    Watches,
+    WatchMatch,
+    WatchRequest,
+)
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import did_key
+from pkn_protocol.search.news import BUNDLE_ABOVE, Reason, lines_of
+from pknd.base.errors import DomainError
+from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.news.gatherer import Gatherer, Watcher
+from pknd.library.news.new_trusters import new_friends, new_trusters
+from pknd.library.news.questions import Question, read_question
+from pknd.library.news.remarks import NO_REMARK, told_remark
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import query_languages
+from pknd.storage.store.news.arrivals import last_arrival
+from pknd.storage.store.news.unread import Unseen, count_unseen, last_look, mark_seen, unseen
+from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.sources.feeds import feed_of
+
+_PATIENCE_SECONDS = 2.0
+"""So long news wait for what came just now to be looked at."""
+_GATHER_SECONDS = 0.5
+"""What comes together is told together: a first meeting brings its records in batches."""
+
+
+class NewsFeed:
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        gatherer: Gatherer,
+        holders: Callable[[], Holders],
+    ) -> None:
+        self._env = env
+        self._gatherer = gatherer
+        self._people = people
+        self._holders = holders
+        self._config = config
+
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News:
+        """List the news; they stay news until they are marked as seen."""
+        await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
+        return await self._told(limit, bundled, circle, after=0)
+
+    async def follow(
+        self, *, limit: int, bundled: bool, circle: str | None = None
+    ) -> AsyncGenerator[News, None]:
+        """Give the news, even if there are none, and then each new one."""
+        something = asyncio.Event()
+        self._gatherer.add_follower(something)
+        try:
+            news = await self.news(limit=limit, bundled=bundled, circle=circle)
+            yield news
+            after = news.upto
+            people_after = _latest(news, 0)
+            while True:
+                if not news.left:
+                    await something.wait()
+                    something.clear()
+                    await asyncio.sleep(_GATHER_SECONDS)
+                news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
+                if news.lines or news.trusting or news.joined:
+                    after = news.upto if news.lines else after
+                    people_after = _latest(news, people_after)
+                    yield news
+        finally:
+            self._gatherer.remove_follower(something)
+
+    async def seen(self, upto: int, circle: str | None = None) -> Seen:
+        """Mark the news up to this number as seen."""
+        now, audience = self._env.now(), self._audience(circle)
+
+        def work(db: sqlite3.Connection) -> Seen:
+            mark_seen(db, upto=upto, now=now, audience=audience)
+            return Seen(count_unseen(db, now=now), now)
+
+        return await self._env.store.write(work)
+
+    async def watches(self) -> Watches:
+        """List the saved questions."""
+        view, now = self._people.view, self._env.now()
+
+        def work(db: sqlite3.Connection) -> Watches:
+            new = _new_matches(db, now)
+            return Watches(tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)))
+
+        return await self._env.store.read(work)
+
+    async def save(self, name: str, request: WatchRequest) -> Watch:
+        """Save a question, and match it with all that arrives from now on.
+
+        Raises:
+            DomainError: it cannot be read, the name is taken or none, or there are too many.
+        """
+        view, now, clean = self._people.view, self._env.now(), _checked_name(name)
+
+        def work(db: sqlite3.Connection) -> Watch:
+            _, wanted = read_question(db, view, request, langs=self._langs(db), now=now)
+            if find_watch(db, clean) is not None:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"there is already a saved question {clean!r}",
+                    Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean})),
+                )
+            if len(saved_watches(db)) >= MOST_WATCHES:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"you already have {MOST_WATCHES} saved questions, the maximum",
+                    Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
+                )
+            save_watch(
+                db,
+                SavedWatch(
+                    clean, request.query, wanted.tags, wanted.author, wanted.kind, wanted.since, made=now
+                ),
+            )
+            saved = find_watch(db, clean)
+            if saved is None:
+                raise RuntimeError("a question was saved and is not there")
+            return _watch(saved, view, 0)
+
+        return await self._env.store.write(work)
+
+    async def remove(self, name: str) -> Watch:
+        """Remove a saved question.
+
+        Raises:
+            DomainError: there is none of that name.
+        """
+        view, now = self._people.view, self._env.now()
+
+        def work(db: sqlite3.Connection) -> Watch:
+            found = find_watch(db, _one_line(name))
+            if found is None:
+                raise DomainError(
+                    ErrorCode.NO_SUCH_WATCH,
+                    f"there is no saved question {name!r}",
+                    NextStep(Step.LIST_WATCHES),
+                )
+            new = _new_matches(db, now)[found.name]
+            remove_watch(db, found.name)
+            return _watch(found, view, new)
+
+        return await self._env.store.write(work)
+
+    async def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
+        """Watch a question. Gives None once it is watched, then each match, or how many matches were missed
+        because nobody read them in time.
+
+        Raises:
+            DomainError: the question cannot be read, or too many are watching.
+        """
+        view, now = self._people.view, self._env.now()
+
+        def read(db: sqlite3.Connection) -> Question:
+            words, wanted = read_question(db, view, request, langs=self._langs(db), now=now)
+            return Question(words, wanted, last_arrival(db))
+
+        watcher = Watcher(await self._env.store.read(read))
+        await self._gatherer.add_watcher(watcher)
+        try:
+            yield None
+            while True:
+                yield await watcher.queue.get()
+                if watcher.missed and watcher.queue.empty():
+                    missed, watcher.missed = watcher.missed, 0
+                    yield missed
+        finally:
+            self._gatherer.remove_watcher(watcher)
+
+    def _langs(self, db: sqlite3.Connection) -> set[str]:
+        return query_languages(db, self._config.config.lang)
+
+    def _audience(self, circle: str | None) -> str | None:
+        return None if circle is None else find_audience(self._people.view, circle)
+
+    async def _told(
+        self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
+    ) -> News:
+        view, holders, now = self._people.view, self._holders(), self._env.now()
+
+        def work(db: sqlite3.Connection) -> News:
+            found = unseen(db, now=now, after=after, audience=self._audience(circle))
+            told = lines_of(
+                [one.piece for one in found], limit=limit, bundle_above=BUNDLE_ABOVE if bundled else None
+            )
+            by_seq = {one.piece.seq: one for one in found}
+            lines = [_line(db, by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
+            looked = last_look(db)
+            if circle is not None:
+                return News(tuple(lines), len(found), told.left, told.upto, looked)
+            since = max(looked or 0, people_after)
+            trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
+            return News(tuple(lines), len(found), told.left, told.upto, looked, trusting, joined)
+
+        return await self._env.store.read(work)
+
+
+def _latest(news: News, before: int) -> int:
+    """Return the time of the latest news of people."""
+    times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
+    return max(times, default=before)
+
+
+def _new_matches(db: sqlite3.Connection, now: int) -> Counter[str]:
+    return Counter(name for one in unseen(db, now=now) for name in one.piece.watches)
+
+
+def _line(db: sqlite3.Connection, one: Unseen, count: int, view: PeopleView, holders: Holders) -> NewsLine:
+    held = get_row(db, one.rowid)
+    if held is None:
+        raise LookupError("news of a record that is not here")
+    about = versions(db, held.record.item_id)
+    heads = [version for version in about if version.head and version.shown]
+    is_entry = one.piece.reason is Reason.FEED
+    # Programs that know nothing of feeds know no such reason.
+    reason = NewsReason.PUBLISHED if is_entry else NewsReason(one.piece.reason.value)
+    feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
+    if one.piece.remark:
+        remark, held = told_remark(db, held, about, view), heads[0]
+    return NewsLine(
+        reason,
+        summary_of(db, held, view, holders),
+        count,
+        one.changed,
+        one.piece.watches if count == 1 or one.piece.reason is not Reason.MATCH else one.piece.watches[:1],
+        remark.comment if reason is NewsReason.COMMENT else None,
+        remark.shared,
+        remark.kind,
+        remark.value,
+        len(heads),
+        None if feed is None else feed[1],
+    )
+
+
+def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:
+    return Watch(
+        name=saved.name,
+        query=saved.query,
+        tags=saved.tags,
+        author=None if saved.author is None else did_key(saved.author),
+        author_name=None if saved.author is None else view.name(saved.author)[0],
+        kind=saved.kind,
+        since=saved.since,
+        made=saved.made,
+        new=new,
+    )
+
+
+def _one_line(name: str) -> str:
+    return " ".join(name.split())
+
+
+def _checked_name(name: str) -> str:
+    clean = _one_line(name)
+    if not clean or not clean.isprintable() or len(clean) > WATCH_NAME_CHARS or clean.startswith("-"):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"{name[:WATCH_NAME_CHARS]!r} cannot be the name of a saved question",
+            f"choose one line of 1 to {WATCH_NAME_CHARS} characters that does not begin with a hyphen",
+        )
+    return clean

@@ -1,0 +1,212 @@
+"""Comments and answers that a query finds: they show below their items, and bring them up (SPEC, Search).
+
+Only the own disk is searched for them, and only for its user. A peer's query finds no word of a comment: the
+peer may not be allowed to read it.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import fields, replace
+from itertools import islice
+from typing import TypeAlias, cast
+
+from pkn_protocol.control.query import MOST_FOUND_COMMENTS, FoundComment, Mark
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.search.comments import language_of_comments, may_bring_up
+from pkn_protocol.search.passages import best_passage
+from pkn_protocol.search.phrases import has_any_phrase, has_phrases
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.values import value_class
+from pknd.library.items.remarks import comments_of
+from pknd.library.search.local import LocalHit, phrase_verdict, rank_of
+from pknd.library.search.ratings import Ratings
+from pknd.library.search.texts import TextOf
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.comments import CommentScore, matching_comments
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.lookup import Filter, Held, filter_clauses, get_row, versions
+from pknd.storage.store.rows import select_in
+
+_MOST_LOOKED_UP = 1000
+"""Matching comments that are looked up one by one. Strangers can write more: then it is quicker to go through
+all comments by people within the horizon."""
+_MOST_TERMS = 64
+"""No comment has all words of a longer query, and each word costs another look into the index."""
+_MOST_ITEMS = 100
+"""Items that comments bring up, the best ones."""
+_SHOWN = "SELECT rowid, author, item, time, expires FROM record WHERE kind = 'comment' AND shown AND"
+_Row: TypeAlias = tuple[int, bytes, bytes, int, int | None]
+
+
+@value_class
+class ScoredComment:
+    """The row of a comment, and what its words count for its item. `share`: what the author's words count;
+    `whole`: it has all words of the query; `introducer`: the trusted person through whom its author is near,
+    None for the user."""
+
+    rowid: int
+    score: float
+    share: float
+    whole: bool
+    introducer: AuthorId | None
+
+
+CommentsFound: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
+"""By item, the best first."""
+
+
+def with_commented(
+    db: sqlite3.Connection,
+    hits: Sequence[LocalHit],
+    query: Query,
+    statistics: Statistics,
+    wanted: Filter,
+    view: PeopleView,
+    *,
+    index: IndexReader,
+    text_of: TextOf,
+    rank_weights: Weights = DEFAULT_WEIGHTS,
+) -> tuple[list[LocalHit], CommentsFound]:
+    """Add the items that are found by comments on them, or better by these than by their own words.
+
+    The comments that have a word of the query are given too. Whether the words of a phrase follow one another
+    is not looked at.
+    """
+    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MOST_TERMS else None
+    if not scores:
+        return list(hits), {}
+    found = _found_comments(db, scores, wanted.now, view, rank_weights)
+    by_id = {hit.held.record.id: hit for hit in hits}
+    ratings = Ratings(db, view.distances, view.weights, wanted.now)
+    for item, best in islice(_bringing_up(found, hits), _MOST_ITEMS):
+        held = _shown_head(db, item, wanted)
+        if held is None or _comment(db, best, query) is None:
+            continue
+        known = by_id.get(held.record.id)
+        if known is not None:
+            if known.rank.text < best.score:
+                by_id[held.record.id] = replace(known, rank=known.rank.with_text(best.score))
+        elif not _is_excluded(db, index, held, query, text_of):
+            hit = LocalHit(held, best.score, None, True, Rank(best.score, 1.0, 1.0, 1.0))
+            rank = rank_of(
+                db, hit, wanted.now, view.distances, view.weights, ratings, rank_weights, asked_in_vain=False
+            )
+            by_id[held.record.id] = replace(hit, rank=rank)
+    return list(by_id.values()), found
+
+
+def _found_comments(
+    db: sqlite3.Connection,
+    scores: Mapping[int, CommentScore],
+    now: int,
+    view: PeopleView,
+    rank_weights: Weights,
+) -> CommentsFound:
+    """The comments by the user and people within the horizon, by item."""
+    found: dict[Cid, list[ScoredComment]] = defaultdict(list)
+    for rowid, by, item, time, expires in _rows(db, scores, view.distances):
+        author = AuthorId(by)
+        distance = view.distances.get(author)
+        if distance is None or time > now + MOST_AHEAD_MS or (expires is not None and expires <= now):
+            continue
+        share = comment_share(distance, view.weights.get(author), rank_weights)
+        score, whole = scores[rowid].score * share, scores[rowid].whole
+        found[Cid(item)].append(ScoredComment(rowid, score, share, whole, view.introducers.get(author)))
+    for of_item in found.values():
+        of_item.sort(key=lambda one: (-one.score, one.rowid))
+    return found
+
+
+def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[Cid, ScoredComment]]:
+    """The items that are brought up, each by its best comment with all words of the query, best first."""
+    known = {hit.held.record.item_id for hit in hits}
+    new = Counter(
+        behind
+        for item, comments in found.items()
+        if item not in known
+        for behind in {one.introducer for one in comments if one.whole}
+    )
+    best = []
+    for item, comments in found.items():
+        for one in comments:
+            if one.whole and (one.introducer is None or may_bring_up(one.share, new[one.introducer])):
+                best.append((item, one))
+                break
+    return sorted(best, key=lambda entry: (-entry[1].score, entry[0]))
+
+
+def _rows(
+    db: sqlite3.Connection, scores: Mapping[int, CommentScore], near: Mapping[AuthorId, int]
+) -> Iterator[_Row]:
+    if len(scores) <= _MOST_LOOKED_UP:
+        return cast(Iterator[_Row], select_in(db, f"{_SHOWN} rowid IN", list(scores)))
+    rows = cast(Iterator[_Row], select_in(db, f"{_SHOWN} author IN", list(near)))
+    return (row for row in rows if row[0] in scores)
+
+
+def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> Held | None:
+    """The newest version of an item that may be shown and that a filter admits."""
+    clause, values = filter_clauses(wanted)
+    row = db.execute(
+        f"SELECT rowid FROM record WHERE item = ? AND {clause} ORDER BY time DESC, id DESC LIMIT 1",  # noqa: S608
+        (item, *values),
+    ).fetchone()
+    return None if row is None else get_row(db, row[0])
+
+
+def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held | None:
+    """A comment that has the phrases of a query, and none that is excluded."""
+    held = get_row(db, one.rowid)
+    if held is None or not isinstance(held.record.body, Comment):
+        return None
+    text = held.record.body.text
+    matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)
+    return held if matches else None
+
+
+def _is_excluded(
+    db: sqlite3.Connection, index: IndexReader, held: Held, query: Query, text_of: TextOf
+) -> bool:
+    """Whether an item itself has something that must not occur."""
+    item = held.record.body
+    if not isinstance(item, Item):
+        return True
+    if any(held.rowid in index.documents(term.stems)[0] for term in query.excluded):
+        return True
+    if not query.excluded_phrases:
+        return False
+    return phrase_verdict(item, text_of(db, held), replace(query, phrases=())) is False
+
+
+def shown_comments(
+    db: sqlite3.Connection,
+    held: Held,
+    found: Sequence[ScoredComment],
+    query: Query,
+    statistics: Statistics,
+    view: PeopleView,
+) -> tuple[FoundComment, ...]:
+    """The comments on an item that are shown with it, each with the passage that matches."""
+    matching = (comment for one in found if (comment := _comment(db, one, query)) is not None)
+    best = list(islice(matching, MOST_FOUND_COMMENTS))
+    if not best:
+        return ()
+    item = held.record.body
+    lang = language_of_comments(item if isinstance(item, Item) else None)
+    about = {version.record.id for version in versions(db, held.record.item_id)}
+    shown = []
+    for comment in best:
+        for one in comments_of(db, [comment], view, versions=about):
+            passage = best_passage(one.text, lang, query, statistics.weights())
+            values = {field.name: getattr(one, field.name) for field in fields(one)}
+            marks = () if passage is None else tuple(Mark(*mark) for mark in passage.marks)
+            text = "" if passage is None else passage.text
+            shown.append(FoundComment(**values, passage=text, marks=marks))
+    return tuple(shown)

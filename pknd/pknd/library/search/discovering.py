@@ -1,0 +1,171 @@
+"""Experts on a subject, and items like another: answered from the summaries on this disk."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from dataclasses import replace
+
+from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import AuthorId, Cid, did_key
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import terms_of
+from pkn_protocol.search.experts import RankedExpert, experts, may_know
+from pkn_protocol.search.query import BadQuery, Query, parse_query
+from pkn_protocol.search.rank import Weights
+from pkn_protocol.search.related import query_of_stems, telling_stems
+from pknd.base.errors import DomainError
+from pknd.library.authoring.references import find_item
+from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.search.local import LocalHit, local_query, statistics_of
+from pknd.library.search.strangers import Strangers
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import IndexReader, collection, query_languages
+from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.records.lookup import Filter, Held
+
+MATCHES = 200
+"""The best items on a subject, from which its experts are known."""
+SHOWN_ITEMS = 3
+_OWN_VERSIONS = 4
+
+
+class Discovering:
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        holders: Callable[[], Holders],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._holders = holders
+        self._config = config
+        self._strangers = Strangers()
+
+    async def who(self, request: WhoRequest) -> Experts:
+        """Find the people who published on something.
+
+        Raises:
+            DomainError: the query cannot be read.
+        """
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> Experts:
+            ranked, held = self._experts(db, self._parsed(db, request.query), view)
+            return Experts(
+                request.query,
+                tuple(
+                    _expert(db, one.author, one.score, one.items, held, view, holders)
+                    for one in ranked[: request.limit]
+                ),
+            )
+
+        return await self._env.store.read(work)
+
+    async def related(self, ref: str, *, limit: int) -> Related:
+        """Find the items that are like another, by its most telling words.
+
+        Raises:
+            DomainError: no such item.
+        """
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> Related:
+            found = self.related_to(db, find_item(db, ref), limit)
+            return Related(tuple(summary_of(db, held, view, holders) for held in found))
+
+        return await self._env.store.read(work)
+
+    def related_to(self, db: sqlite3.Connection, held: Held, limit: int) -> list[Held]:
+        """Find the items that are like another, most similar first."""
+        # Two people's current versions of one page are both documents.
+        # Ratings make no item more like another.
+        weights = replace(self._config.config.rank_weights, ratings=0.0)
+        hits = self._matches(db, _query_like(db, held), self._people.view, limit + _OWN_VERSIONS, weights)
+        others = [hit.held for hit in hits if hit.held.record.item_id != held.record.item_id]
+        return others[:limit]
+
+    def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
+        """Tell whether the user is one of those who know most about a question, by its own words."""
+        view = self._people.view
+        ranked, _ = self._experts(db, _query_like(db, question), view)
+        return may_know(ranked, view.me, question.record.author)
+
+    def _experts(
+        self, db: sqlite3.Connection, query: Query, view: PeopleView
+    ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
+        """Collect the people with what they published; questions do not count."""
+        hits = self._matches(db, query, view, MATCHES)
+        known = [hit for hit in hits if hit.held.record.kind != "question"]
+        ranked = experts((h.held.record.author, h.held.record.id, h.rank.score) for h in known)
+        return ranked, {hit.held.record.id: hit.held for hit in known}
+
+    def _parsed(self, db: sqlite3.Connection, text: str) -> Query:
+        try:
+            langs = query_languages(db, self._config.config.lang)
+            return parse_query(text, langs, lambda word: stems_beginning_with(db, word, langs))
+        except BadQuery as error:
+            raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+
+    def _matches(
+        self,
+        db: sqlite3.Connection,
+        query: Query,
+        view: PeopleView,
+        limit: int,
+        rank_weights: Weights | None = None,
+    ) -> list[LocalHit]:
+        if not query.terms:
+            return []
+        index = IndexReader(db)
+        return local_query(
+            db,
+            query,
+            statistics_of(db, query, index, self._strangers.left_out(db, view.distances)),
+            Filter(now=self._env.now()),
+            limit=limit,
+            text_of=lambda _db, _held: None,
+            distances=view.distances,
+            weights=view.weights,
+            index=index,
+            rank_weights=rank_weights or self._config.config.rank_weights,
+        )
+
+
+def _query_like(db: sqlite3.Connection, held: Held) -> Query:
+    classes = terms_of(held.record).classes
+    index = IndexReader(db)
+    frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
+    documents = collection(db, public_only=False).documents
+    return query_of_stems(telling_stems(classes, frequencies, documents))
+
+
+def _expert(
+    db: sqlite3.Connection,
+    author: AuthorId,
+    score: float,
+    items: tuple[Cid, ...],
+    held: dict[Cid, Held],
+    view: PeopleView,
+    holders: Holders,
+) -> Expert:
+    name, claimed = view.name(author)
+    return Expert(
+        author=did_key(author),
+        author_name=name,
+        author_claimed=claimed,
+        trust=view.trust(author),
+        distance=view.distances.get(author),
+        score=score,
+        matching=len(items),
+        items=tuple(
+            summary_of(db, held[item], view, holders)
+            for item in items[:SHOWN_ITEMS]
+            if isinstance(held[item].record.body, Item)
+        ),
+    )

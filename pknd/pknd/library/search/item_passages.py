@@ -1,0 +1,43 @@
+"""The passage of a stored item, found with the help of its term vector."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.passages import READ_CHARS, Passage
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.sketch import item_text
+from pknd.library.search.plain_passages import plain_passage
+from pknd.library.search.texts import TextOf, without_heading
+from pknd.storage.store.index.term_vectors import vector_of
+from pknd.storage.store.records.lookup import (
+    Held,
+)
+
+
+def passage_of(
+    db: sqlite3.Connection, held: Held, query: Query, statistics: Statistics, text_of: TextOf
+) -> Passage | None:
+    """The passage of an item's text, or of its excerpt where the text is not here."""
+    item = held.record.body
+    if not isinstance(item, Item):
+        return None
+    text = text_of(db, held)
+    shown = item.excerpt if text is None else without_heading(text, item.title)
+    matching = None if text is None else _matching_tokens(db, held, item, text, query)
+    return plain_passage(shown, item, query, statistics.weights(), matching) if shown else None
+
+
+def _matching_tokens(
+    db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
+) -> set[str] | None:
+    """Find the tokens of a text that have a stem of the query; None if its vector cannot tell."""
+    vector = None if has_page(held.record) or len(text) > READ_CHARS else vector_of(db, held)
+    if vector is None:
+        return None
+    tokens = item_text(item.title, text, item.url).split()
+    # A byte order mark may be a token here, and none at the import.
+    return vector.tokens_with(tokens, query.stems) if len(tokens) == vector.tokens else None

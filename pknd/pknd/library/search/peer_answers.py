@@ -1,0 +1,149 @@
+"""Scores of peers' answers, computed here from signed records."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.documents import text_score, without_sketch
+from pkn_protocol.search.rank import rank
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
+from pknd.library.search.full_texts import vector_here
+from pknd.library.search.local import is_claim, is_withheld, phrase_verdict
+from pknd.library.search.peer_query import PeerHit
+from pknd.library.search.query_filters import admits, taken_back
+from pknd.library.search.ratings import Ratings
+from pknd.library.search.results import Findings
+from pknd.library.search.texts import TEXT_BYTES
+from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.versions import PUBLIC_SCOPE
+from pknd.storage.store.sources.web_pages import counted_page
+
+
+@value_class
+class _Match:
+    """Answer that may be shown, with its text score and the other factors of its rank.
+
+    `claim`: a stranger's summary of a long text that nobody here has seen. `withheld`: the author does not
+    have the text. `confirmed`: the text, as far as it is here, has all phrases.
+    """
+
+    held: Held
+    text: float
+    claim: bool
+    withheld: bool
+    confirmed: bool
+    ratings: Sequence[tuple[float, int]]
+
+
+class PeerAnswers:
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        withheld: WithheldTexts,
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._people = people
+        self._withheld = withheld
+
+    async def scored(self, state: Findings, found: Sequence[PeerHit]) -> dict[Cid, float]:
+        """Score the records that a peer sent, and enter those that may be shown."""
+        new = {one.record.id: one.record for one in found if one.record.id not in state.held}
+        view, now, weights = self._people.view, self._env.now(), self._config.config.rank_weights
+        # In a thread: each sketch is decoded, and texts are read from the disk.
+        matches = await self._env.store.read(lambda db: self._matches(db, new, state, view, now))
+        scores = {}
+        for one in found:
+            cid = one.record.id
+            if cid in state.ranks:
+                state.enter(state.held[cid], state.ranks[cid], one.passage, confirmed=one.confirmed)
+                scores[cid] = state.ranks[cid].score
+                continue
+            match = matches.get(cid)
+            if match is None:
+                continue
+            record = match.held.record
+            ranked = rank(
+                match.text,
+                distance=view.distances.get(record.author),
+                weight=view.weights.get(record.author),
+                kind=record.kind,
+                claimed=record.time if record.dated is None else record.dated,
+                received=match.held.received,
+                now=now,
+                claimed_long=match.claim,
+                asked_in_vain=match.withheld,
+                ratings=match.ratings,
+                weights=weights,
+            )
+            state.enter(match.held, ranked, one.passage, confirmed=one.confirmed or match.confirmed)
+            scores[cid] = ranked.score
+        return scores
+
+    def _matches(
+        self,
+        db: sqlite3.Connection,
+        records: Mapping[Cid, Record],
+        state: Findings,
+        view: PeopleView,
+        now: int,
+    ) -> dict[Cid, _Match]:
+        """Return the records that match the query and may be shown."""
+        withheld = self._withheld.records
+        held = {cid: one for cid in records if (one := get(db, cid)) is not None}
+        gone = taken_back(db, (record for cid, record in records.items() if cid not in held))
+        ratings = Ratings(db, view.distances, view.weights, now)
+        found = {}
+        for cid, record in records.items():
+            one = held.get(cid) or _passing(record, now)
+            if cid in gone or not (one.head and one.shown) or record.author in view.blocked:
+                continue
+            if not admits(state.wanted, record):
+                continue
+            found_by = without_sketch(record) if record.author in view.doubted else record
+            stems = None if has_page(record) else _stems_here(db, one, state)
+            text = text_score(found_by, state.query, state.statistics, stems, counted_page(db, record))
+            if text is None:
+                continue
+            verdict = _verdict(db, one, state)
+            if verdict is False:
+                continue
+            claim = is_claim(db, one, view.distances)
+            vain = is_withheld(db, one, withheld)
+            found[cid] = _Match(one, text, claim, vain, bool(verdict), ratings.of(record))
+        return found
+
+
+def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | None:
+    """Return all stems of an item's text if it is here. They count instead of the summary."""
+    item = one.record.body
+    if not one.rowid or not isinstance(item, Item) or item.payload is None or item.payload.size > TEXT_BYTES:
+        return None
+    vector = vector_here(db, one, item, state.text_of)
+    return None if vector is None else vector.sketch()
+
+
+def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
+    """Tell whether the item has the phrases, as far as its text is here; see `phrase_verdict`."""
+    query, item = state.query, one.record.body
+    if not (query.phrases or query.excluded_phrases):
+        return True
+    if not isinstance(item, Item):
+        return None
+    return phrase_verdict(item, state.text_of(db, one) if one.rowid else None, query)
+
+
+def _passing(record: Record, now: int) -> Held:
+    """Wrap a record of an answer that is not stored."""
+    return Held(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

@@ -1,0 +1,128 @@
+"""Filters of a query: read from options and from words such as `tag:physics`, and applied to peers' answers.
+
+The store applies the same filters in SQL (`store.records.lookup.filter_clauses`) to the records it holds.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from datetime import datetime
+from unicodedata import category
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.moments import moment_of
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.filters import TypedFilters
+from pknd.base.errors import DomainError
+from pknd.formats.capture.tags import clean_tags
+from pknd.social.people.references import find_person
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.retract import retraction_against, retraction_of
+
+
+def wanted_by(
+    db: sqlite3.Connection, view: PeopleView, request: QueryRequest, typed: TypedFilters, now: int
+) -> Filter:
+    """Read the filters of a request and of its words; `now` in ms.
+
+    Raises:
+        DomainError: somebody or something that is not known, or two that exclude each other.
+    """
+    for typed_text in (request.author, typed.author, *request.tags, *typed.tags):
+        if typed_text is not None and not _can_be_stored(typed_text):
+            raise DomainError(
+                ErrorCode.BAD_QUERY,
+                f"{typed_text[:80]!r} is neither a name nor a tag",
+                "leave that filter out, or write it as in tag:physics",
+            )
+    authors = {find_person(db, view, one) for one in (request.author, typed.author) if one is not None}
+    kinds = {str(one) for one in (request.kind, typed.kind) if one is not None}
+    times = [one for one in (request.since, _moment(typed.since, now)) if one is not None]
+    if len(authors) > 1 or len(kinds) > 1:
+        raise DomainError(
+            ErrorCode.BAD_QUERY, "an item has only one author and one kind", "leave out all but one"
+        )
+    if kinds - set(Kind):
+        raise DomainError(
+            ErrorCode.BAD_QUERY, f"there is no kind {min(kinds)!r}", f"kinds are {', '.join(Kind)}"
+        )
+    return Filter(
+        clean_tags((*request.tags, *typed.tags)),
+        next(iter(authors), None),
+        next(iter(kinds), None),
+        max(times, default=None),
+        None if request.circle is None else find_audience(view, request.circle),
+        now,
+    )
+
+
+def admits(wanted: Filter, record: Record) -> bool:
+    """Tell whether a record that is not held passes the filters of a query."""
+    item = record.body
+    if not isinstance(item, Item) or not record.understood:
+        return False
+    tags = {tag.casefold() for tag in item.tags}
+    return (
+        (wanted.author is None or record.author == wanted.author)
+        and wanted.audience in (None, record.audience or PUBLIC)
+        and (wanted.kind is None or record.kind == wanted.kind)
+        and (wanted.since is None or record.time >= wanted.since)
+        and record.time <= wanted.now + MOST_AHEAD_MS
+        and (record.expires is None or record.expires > wanted.now)
+        and all(
+            any(have == t or have.startswith(t + "/") for have in tags)
+            for t in map(str.casefold, wanted.tags)
+        )
+    )
+
+
+def taken_back(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
+    """Return the records, of some that are not held, that this store knows to be retracted or replaced.
+
+    A peer that answers with them is behind, or dishonest.
+    """
+    return {
+        record.id
+        for record in records
+        if retraction_of(db, record.id) is not None
+        or retraction_against(db, record.item_id, record.author) is not None
+        or _is_replaced(db, record)
+    }
+
+
+def _can_be_stored(text: str) -> bool:
+    """Tell whether the value of a filter is text: no control characters, no halves of a surrogate pair."""
+    return all(category(char) not in ("Cc", "Cs") for char in text)
+
+
+def _moment(text: str | None, now: int) -> int | None:
+    if text is None:
+        return None
+    try:
+        return moment_of(text, datetime.fromtimestamp(now / 1000).astimezone())
+    except ValueError as error:
+        raise DomainError(ErrorCode.BAD_QUERY, f"since: {error}") from error
+
+
+def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a newer version exists: by the same author, or of a page by anyone near.
+
+    A version names only the nearest versions before it, so the times are compared as well.
+    """
+    row = db.execute(
+        "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"
+        " WHERE replaced.old = ?1 AND record.shown AND (record.author = ?2 OR ?3 = 'page'"
+        " AND record.kind = 'page' AND record.author IN (SELECT author FROM near))"
+        " UNION ALL SELECT 1 FROM record WHERE item = ?4 AND author = ?2 AND head AND shown"
+        " AND (time, id) > (?5, ?1) LIMIT 1",
+        (record.id, record.author, record.kind, record.item_id, record.time),
+    ).fetchone()
+    return row is not None

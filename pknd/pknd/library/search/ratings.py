@@ -1,0 +1,127 @@
+"""What people within the horizon think of items: the ratings that count for the rank (SPEC, Search)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from typing import TypeAlias, cast
+
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pknd.storage.store.records.remarks import COUNTS
+from pknd.storage.store.rows import select_in
+
+_Given: TypeAlias = tuple[bytes, int]
+"""Author and value of a rating."""
+_Row: TypeAlias = tuple[bytes, bytes, int, int, int | None]
+_MOST_ABOUT = 50
+"""Ratings that are read of one item. Strangers can bring more about: of these a query reads as many in all
+as there are people near, at about the cost of looking up what those rated; and then does that, once."""
+_MOST_LISTED = 2000
+"""Ratings that a query goes through for the documents that have some."""
+
+
+class Ratings:
+    """For one query, in one snapshot. `distances` and `weights` are the reader's
+    (`pkn_protocol.trust.graph`); `now` in ms."""
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        distances: Mapping[AuthorId, int],
+        weights: Mapping[AuthorId, float],
+        now: int,
+    ) -> None:
+        self._db = db
+        self._weights = {**weights, **{author: 1.0 for author, far in distances.items() if far == 0}}
+        self._when = {"now": now, "latest": now + MOST_AHEAD_MS}
+        raters = db.execute("SELECT DISTINCT author FROM rating") if self._weights else ()
+        self._raters = [author for (author,) in raters if author in self._weights]
+        self.are_any = bool(self._raters)
+        """Whether somebody within the horizon has rated anything."""
+        self._left = len(self._weights)
+        self._by_near: Mapping[bytes, list[_Given]] | None = None
+        self._rated: set[bytes] = set()
+        self._listed: bool | None = None
+        self._looked_at: Collection[int] = ()
+        self._have: Collection[int] | None = None
+
+    def of(self, record: Record) -> list[tuple[float, int]]:
+        """Weight and value of each rating of an item by a person within the horizon, but for the author's
+        own."""
+        if not self.are_any:
+            return []
+        return [
+            (self._weights[AuthorId(author)], value)
+            for author, value in sorted(self._about(record.item_id))
+            if author != record.author and author in self._weights
+        ]
+
+    def look_at(self, docs: Collection[int]) -> None:
+        """`may_have` is asked about these next: their items are read together."""
+        self._looked_at, self._have = docs, None
+
+    def may_have(self, doc: int) -> bool:
+        """Whether somebody within the horizon may have rated a document; of all, where there are more ratings
+        than a query goes through."""
+        if self._have is None:
+            self._have = self._found_among(self._looked_at)
+        return doc in self._have
+
+    def _found_among(self, docs: Collection[int]) -> Collection[int]:
+        if not self.are_any:
+            return ()
+        if self._listed is None:
+            # Once for a query, whatever comes out.
+            self._listed = self._list()
+        if not self._listed:
+            return frozenset(docs)
+        rows = select_in(self._db, "SELECT rowid, item FROM record WHERE rowid IN", list(docs))
+        return {cast(int, doc) for doc, item in rows if item in self._rated}
+
+    def _list(self) -> bool:
+        """Find out what was rated; whether it was not too much."""
+        said = 0
+        for author in self._raters:
+            rows = self._db.execute(
+                "SELECT item FROM rating WHERE author = ? LIMIT ?",
+                (author, _MOST_LISTED + 1 - said),
+            ).fetchall()
+            said += len(rows)
+            if said > _MOST_LISTED:
+                return False
+            self._rated.update(item for (item,) in rows)
+        return True
+
+    def _about(self, item: Cid) -> Iterable[_Given]:
+        if self._by_near is not None:
+            return self._by_near.get(item, ())
+        most = max(_MOST_ABOUT, self._left)
+        [said] = self._db.execute(
+            "SELECT count(*) FROM (SELECT 1 FROM rating WHERE item = ? LIMIT ?)", (item, most + 1)
+        ).fetchone()
+        if said > most:
+            return self._of_near().get(item, ())
+        if said > _MOST_ABOUT:
+            self._left -= said
+        return self._db.execute(
+            f"SELECT author, value FROM rating WHERE item = :item AND {COUNTS}",  # noqa: S608
+            {"item": item, **self._when},
+        ).fetchall()
+
+    def _of_near(self) -> Mapping[bytes, list[_Given]]:
+        if self._by_near is None:
+            found: dict[bytes, list[_Given]] = defaultdict(list)
+            rows = select_in(
+                self._db,
+                "SELECT item, author, value, time, expires FROM rating WHERE author IN",
+                list(self._weights),
+            )
+            for row in rows:
+                item, author, value, time, expires = cast(_Row, row)
+                if time <= self._when["latest"] and (expires is None or expires > self._when["now"]):
+                    found[item].append((author, value))
+            self._by_near = found
+        return self._by_near

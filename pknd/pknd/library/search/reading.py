@@ -1,0 +1,74 @@
+"""Reading texts and comments into the index, in the background: new ones, and those of an older home."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.base.threads import background_threads
+from pknd.formats.media.reader import MediaReader
+from pknd.library.search.unread_comments import ReadComment, put_comments, unread_comments
+from pknd.library.search.unread_documents import Change, Unread, apply, change_of, unread
+from pknd.network.contents.content import part_reader
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged
+
+
+class TextReader:
+    """Reader of unread texts, a few at a time. Questions are answered meanwhile by the words in the index."""
+
+    def __init__(self, env: Environment, media: MediaReader) -> None:
+        self._env = env
+        self._media = media
+        self._pdfs: set[int] = set()
+
+    async def run(self) -> None:
+        """Read as long as the daemon runs."""
+        store, loop = self._env.store, asyncio.get_running_loop()
+        came = asyncio.Event()
+        store.unread.watch(came.set)
+        threads = background_threads(1, "pkn-index")
+        try:
+            while True:
+                began = self._env.monotonic()
+                comments = await loop.run_in_executor(threads, store.read_now, unread_comments)
+                texts = await loop.run_in_executor(threads, self._unread)
+                if not (comments or texts):
+                    await came.wait()
+                    came.clear()
+                    continue
+                changes = await loop.run_in_executor(threads, self._changes, texts)
+                await store.write(partial(_write, comments, changes))
+                # Others get a processor for as long again.
+                await asyncio.sleep(self._env.monotonic() - began)
+        finally:
+            threads.shutdown(wait=False, cancel_futures=True)
+
+    def _unread(self) -> list[Unread]:
+        store = self._env.store
+        return store.read_now(lambda db: unread(db, store.files, self._pdfs))
+
+    def _changes(self, found: Sequence[Unread]) -> list[Change]:
+        return [change_of(self._with_text_of_pdf(one)) for one in found]
+
+    def _with_text_of_pdf(self, one: Unread) -> Unread:
+        """Read a PDF that has come. What is found in it counts, whatever its summary says."""
+        payload = one.pdf
+        if payload is None:
+            return one
+        try:
+            facts = self._media.facts(payload.type, part_reader(self._env.store, payload), payload.size)
+        except (LookupError, OriginalChanged, BadManifest, BadChunk):
+            return one
+        text = facts.text if facts is not None else ""
+        return replace(one, text=text or None, doubted=one.doubted or not text)
+
+
+def _write(comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection) -> None:
+    put_comments(db, comments)
+    if changes:
+        apply(db, changes)

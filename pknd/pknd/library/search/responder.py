@@ -1,0 +1,83 @@
+"""Answers to queries of peers: from this disk, and from peers that the asker cannot reach."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import AsyncIterator
+
+from pkn_protocol.channel import messages as m
+from pknd.library.search.forwarding import Forwarder
+from pknd.library.search.local import LocalHit, search
+from pknd.library.search.peer_query import query_of, within_budget
+from pknd.library.search.texts import Texts
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import PeerLink
+from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.network.sync.service import Sync
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Filter
+
+_ANSWER_LIMIT = 50
+
+
+class Responder:
+    """Answers to queries of peers, from records that they may see."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        network: Network,
+        sync: Sync,
+        withheld: WithheldTexts,
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._sync = sync
+        self._withheld = withheld
+        self._texts = Texts(env.store.files, for_peers=True)
+        self.forwarder = Forwarder(env, people, network)
+
+    async def answer(self, link: PeerLink, ask: m.Ask) -> AsyncIterator[m.Answers]:
+        """Answer from the records here that the peer may see, then from further peers.
+
+        Queries of strangers are not forwarded. Otherwise each of them would go to everybody around.
+        """
+        hits = await self._env.store.read(lambda db: self._own(db, link, ask))
+        forwards = ask.hops > 0 and ask.nodes > 0 and link.peer.author in self._people.view.distances
+        yield m.Answers(tuple(hits), asked=1, more=forwards)
+        if forwards:
+            more, asked = await self.forwarder.forward(link, ask)
+            known = {hit.id for hit in hits}
+            new = within_budget([hit for hit in more if hit.id not in known], ask)
+            yield m.Answers(tuple(new), asked)
+
+    def _own(self, db: sqlite3.Connection, link: PeerLink, ask: m.Ask) -> list[m.AnswerHit]:
+        query, statistics = query_of(ask)
+        view = self._people.view
+        wanted = Filter(ask.tags, ask.author, ask.kind, ask.since, None, self._env.now(), authors_tags=True)
+        found = search(
+            db,
+            query,
+            statistics,
+            wanted,
+            limit=min(ask.limit, _ANSWER_LIMIT),
+            text_of=self._texts.of,
+            withheld=self._withheld.records,
+            admit=lambda held: (
+                self._sync.may_see(link, held.scope)
+                and (held.record.author in view.distances or held.record.author == link.peer.author)
+            ),
+        )
+        return within_budget([_answer_hit(hit) for hit in found], ask)
+
+
+def _answer_hit(hit: LocalHit) -> m.AnswerHit:
+    passage = hit.passage.text if hit.passage is not None else ""
+    marks = [place for mark in (hit.passage.marks if hit.passage is not None else ()) for place in mark]
+    if len(passage.encode("utf-8")) > m.PASSAGE_BYTES:
+        passage, marks = "", []
+    return m.AnswerHit(
+        hit.held.record.id, int(hit.text_score * 1000), passage, tuple(marks[:64]), hit.confirmed
+    )

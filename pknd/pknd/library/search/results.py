@@ -1,0 +1,185 @@
+"""What a query has found so far, and how it is shown: each text once, older versions never beside newer."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from heapq import nsmallest
+from itertools import starmap
+from typing import Any
+
+from pkn_protocol.control.query import (
+    MOST_VARIANTS,
+    Hit,
+    Mark,
+    QueryRequest,
+    Suggestion,
+    Variant,
+)
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.search.documents import best_class, terms_of, without_sketch
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
+from pkn_protocol.values import value_class
+from pknd.library.items.summaries import Holders, fields_of, summary_of
+from pknd.library.search.comments import CommentsFound, shown_comments
+from pknd.library.search.item_passages import passage_of
+from pknd.library.search.suggestions import suggestions
+from pknd.library.search.texts import TextOf
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Filter, Held
+
+Sources = Mapping[Cid, Collection[DeviceId]]
+"""Who answered with what."""
+
+
+@dataclass(slots=True)
+class Findings:
+    """One query under way: what was found, by id, and where passages came from.
+
+    `statistics` rank what is found. `sent` is the part of the query that others are asked, with what they are
+    told of its words; None: there is none. `unknown`: the words that no document here has; `langs`: the
+    languages of what is held; `comments`: those that match, by item.
+    """
+
+    query: Query
+    statistics: Statistics
+    sent: tuple[Query, Statistics] | None
+    wanted: Filter
+    langs: Collection[str]
+    unknown: Collection[str] = ()
+    comments: CommentsFound = field(default_factory=dict)
+    held: dict[Cid, Held] = field(default_factory=dict)
+    ranks: dict[Cid, Rank] = field(default_factory=dict)
+    passages: dict[Cid, Passage | None] = field(default_factory=dict)
+    variants: Variants = field(default_factory=Variants)
+    text_of: TextOf = lambda _db, _held: None
+    confirmed: set[Cid] = field(default_factory=set)
+    """Those of which all phrases were seen, here or by somebody who holds them."""
+    _groups: tuple[PeopleView, list[VariantGroup]] | None = None
+    """As they were found last, until something else is."""
+
+    def enter(self, held: Held, ranked: Rank, passage: Passage | None, *, confirmed: bool) -> None:
+        if self.ranks.get(held.record.id) != ranked:
+            self._groups = None
+        self.held[held.record.id] = held
+        if confirmed:
+            self.confirmed.add(held.record.id)
+        self.ranks[held.record.id] = ranked
+        if passage is not None and self.passages.get(held.record.id) is None:
+            self.passages[held.record.id] = passage
+
+    def unconfirmed_authors(self, most: int) -> set[AuthorId]:
+        """Who wrote those of so many of the best of which not all phrases were seen. Called for each answer,
+        on the event loop."""
+        if not (self.query.phrases or self.query.excluded_phrases):
+            return set()
+        best = nsmallest(most, self.ranks, key=lambda cid: (-self.ranks[cid].score, cid))
+        return {self.held[cid].record.author for cid in best if cid not in self.confirmed}
+
+    async def grouped(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
+        """What is shown, best first: each text once, or each match where that was asked for.
+
+        Many long texts take long to compare, so it is done once, and beside the threads that read.
+        """
+        if self._groups is None or self._groups[0] is not view:
+            return await asyncio.to_thread(self.groups, view, request)
+        return self._groups[1]
+
+    def groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
+        """The same, found anew in the calling thread; of one query `request` is always the same."""
+        self._groups = view, self._compared(view, request)
+        return self._groups[1]
+
+    def _compared(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
+        held = {cid for cid, one in self.held.items() if one.rowid}
+        old = outdated([one.record for one in self.held.values()], view.near, held)
+        shown = []
+        for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
+            if cid not in old and rank.score > 0:
+                record = self.held[cid].record
+                believed = without_sketch(record) if record.author in view.doubted else record
+                shown.append(Ranked(believed, rank.distance * rank.crowd))
+        if request.each or len(shown) < 2:
+            return [VariantGroup(one) for one in shown[: request.limit]]
+        return self.variants.grouped(shown, request.limit)
+
+    def still_unknown(self) -> list[str]:
+        """The words that nothing which was found has."""
+        terms = {term.word: term for term in self.query.terms if term.word in self.unknown}
+        documents = [terms_of(held.record).classes for held in self.held.values() if not held.rowid]
+        return [
+            word
+            for word, term in terms.items()
+            if all(best_class(term, classes) is None for classes in documents)
+        ]
+
+
+@value_class
+class Shown:
+    """The hits of a result, and what may have been `meant` by unknown words."""
+
+    hits: tuple[Hit, ...]
+    meant: tuple[Suggestion, ...]
+
+
+@value_class
+class Presenter:
+    """Maker of one result of a query, in a thread that reads."""
+
+    request: QueryRequest
+    findings: Findings
+    view: PeopleView
+    holders: Holders
+    sources: Sources
+
+    def shown(self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool) -> Shown:
+        """Make summaries and passages. Only the final result has suggestions."""
+        findings = self.findings
+        hits = tuple(self._hit(db, group) for group in groups)
+        if not (final and findings.unknown and (unknown := findings.still_unknown())):
+            return Shown(hits, ())
+        return Shown(
+            hits, suggestions(db, unknown, findings.langs, now=findings.wanted.now, text_of=findings.text_of)
+        )
+
+    def _hit(self, db: sqlite3.Connection, group: VariantGroup) -> Hit:
+        findings, cid = self.findings, group.shown.record.id
+        rank, passage, held = findings.ranks[cid], self._passage(db, cid), findings.held[cid]
+        comments = findings.comments.get(held.record.item_id, ())
+        return Hit(
+            **self._summary(db, cid),
+            score=rank.score,
+            passage=None if passage is None else passage.text,
+            marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
+            explain=rank.explained() if self.request.explain else None,
+            confirmed=cid in findings.confirmed,
+            remarks=shown_comments(db, held, comments, findings.query, findings.statistics, self.view),
+            variants=tuple(
+                Variant(
+                    **self._summary(db, one.record.id),
+                    score=findings.ranks[one.record.id].score,
+                    likeness=likeness.value,
+                )
+                for one, likeness in group.variants[:MOST_VARIANTS]
+            ),
+        )
+
+    def _summary(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
+        values = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
+        if answered := self.sources.get(cid):
+            values["sources"] = tuple(dict.fromkeys((*values["sources"], *(one.hex() for one in answered))))
+        return values
+
+    def _passage(self, db: sqlite3.Connection, cid: Cid) -> Passage | None:
+        found = self.findings
+        if cid not in found.passages:
+            found.passages[cid] = passage_of(
+                db, found.held[cid], found.query, found.statistics, found.text_of
+            )
+        return found.passages[cid]

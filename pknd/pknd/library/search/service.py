@@ -1,0 +1,343 @@
+"""Queries: first the own disk, then the peers."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from typing import TypeAlias
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.fanout import AskPeer, FanOut, Finished, TopChanged
+from pkn_protocol.search.filters import TypedFilters, split_filters
+from pkn_protocol.search.patience import PeerCandidate
+from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query, sent_part
+from pkn_protocol.search.variants import VariantGroup, Variants
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.services import QueryUpdate
+from pknd.library.items.summaries import Holders
+from pknd.library.search.comments import with_commented
+from pknd.library.search.full_texts import scored_by_texts
+from pknd.library.search.hints import hint_for, typed_filters
+from pknd.library.search.local import local_query, statistics_of, told_statistics
+from pknd.library.search.peer_answers import PeerAnswers
+from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
+from pknd.library.search.query_filters import wanted_by
+from pknd.library.search.results import Findings, Presenter, Shown
+from pknd.library.search.strangers import Strangers
+from pknd.library.search.suggestions import unknown_words
+from pknd.library.search.texts import Texts, once_read
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.network.sync.service import Sync
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import IndexReader, query_languages
+from pknd.storage.store.index.vocabulary import stems_beginning_with
+
+_MORE_THAN_SHOWN = 4
+"""Matches are looked at for each that is shown: several may be one text."""
+_MOST_SPARE = 60
+"""… but at first only so many more than are shown …"""
+_MOST_MATCHES = 4000
+"""… and where most of them are, so many at most."""
+_FEW_MATCHES = 100
+"""So many are compared in the thread that read them. More would keep other readers waiting."""
+_ANSWERS_WAITING = 64
+_Inbox: TypeAlias = asyncio.Queue[tuple[DeviceId, list[PeerHit] | None, bool]]
+"""Who answered, with what (None: not at all), and whether more may follow."""
+
+
+class Queries:
+    """Queries of the user: answered from the own disk first, then by the peers. `holders` says who is
+    online."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        network: Network,
+        sync: Sync,
+        withheld: WithheldTexts,
+        holders: Callable[[], Holders],
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._people = people
+        self._network = network
+        self._sync = sync
+        self._withheld = withheld
+        self._strangers = Strangers()
+        texts = Texts(env.store.files)
+        self._text_of = texts.of
+        self._holders = holders
+        self._incoming = PeerAnswers(env, config, people, withheld)
+        self._silences: dict[DeviceId, int] = {}
+        self._slow: set[DeviceId] = set()
+
+    async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
+        """Give a first result from the disk, then one whenever answers change the top; the last one is
+        final."""
+        began = self._env.monotonic()
+        alone = request.scope is Scope.LOCAL or not self._network.links
+        state, first = await self._local(request, alone=alone)
+        fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()})
+        candidates = [] if alone or state.sent is None else self._candidates(state, request)
+        complete = True
+        query_id = self._env.random_bytes(16)
+        inbox: _Inbox = asyncio.Queue(_ANSWERS_WAITING)
+        tasks: dict[DeviceId, asyncio.Task[None]] = {}
+        if candidates:
+            # Where nobody is asked the final one follows at once.
+            yield QueryUpdate(await self._result(request, state, fan, began, first), final=False)
+        effects = fan.start(candidates, self._env.monotonic() * 1000)
+        try:
+            while True:
+                for effect in effects:
+                    match effect:
+                        case AskPeer(device, budget):
+                            tasks[device] = asyncio.create_task(
+                                self._ask(device, state, budget, request, query_id, inbox)
+                            )
+                        case TopChanged():
+                            yield QueryUpdate(await self._result(request, state, fan, began), final=False)
+                        case Finished(all_answered):
+                            complete = all_answered
+                if fan.finished:
+                    break
+                effects = await self._next(fan, state, inbox, began, request)
+        finally:
+            for task in tasks.values():
+                task.cancel()
+            await asyncio.gather(*tasks.values(), return_exceptions=True)
+            for device in fan.silent():
+                self._silences[device] = self._silences.get(device, 0) + 1
+            self._slow -= fan.slow.keys()
+            self._slow |= {device for device, slow in fan.slow.items() if slow}
+        last = first if alone or not (fan.asked or state.unknown) else None
+        yield QueryUpdate(
+            await self._result(request, state, fan, began, last, final=True, complete=complete), final=True
+        )
+
+    def _is_in_step(self, device: DeviceId) -> bool:
+        peer = self._sync.peers().get(device)
+        return peer is not None and peer.in_step.is_set()
+
+    async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
+        """Search the own disk. A short result is made in the same call, since each change of thread takes
+        time. It is the final one if this device is `alone` to answer."""
+        view, withheld, holders = self._people.view, self._withheld.records, self._holders()
+        # What is read for the score is shown too, and sketches that were compared are compared again.
+        text_of, variants = once_read(self._text_of), Variants()
+        limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
+
+        def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
+            return len(groups) >= request.limit or len(found.held) < limit or limit >= _MOST_MATCHES
+
+        def work(db: sqlite3.Connection) -> tuple[Findings, Shown | None]:
+            index = IndexReader(db)
+            found = self._begun(db, index, request, view, withheld)
+            found.text_of, found.variants = text_of, variants
+            self._find(db, index, found, view, withheld, limit)
+            if len(found.held) > _FEW_MATCHES or not suffices(found, groups := found.groups(view, request)):
+                return found, None
+            return found, Presenter(request, found, view, holders, {}).shown(db, groups, final=alone)
+
+        while True:
+            found, shown = await self._env.store.read(work)
+            if suffices(found, await found.grouped(view, request)):
+                return found, shown
+            # Copies of a few texts must not keep all others out.
+            limit *= _MORE_THAN_SHOWN
+
+    def _find(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        found: Findings,
+        view: PeopleView,
+        withheld: Mapping[int, Cid],
+        limit: int,
+    ) -> None:
+        """Enter the best matches by the index, by their texts, and by comments on them."""
+        query, statistics, text_of = found.query, found.statistics, found.text_of
+        weights = self._config.config.rank_weights
+        hits = local_query(
+            db,
+            query,
+            statistics,
+            found.wanted,
+            index=index,
+            limit=limit,
+            text_of=text_of,
+            distances=view.distances,
+            weights=view.weights,
+            rank_weights=weights,
+            withheld=withheld,
+        )
+        hits = scored_by_texts(db, hits, query, statistics, text_of=text_of, doubted=view.doubted)
+        hits, found.comments = with_commented(
+            db,
+            hits,
+            query,
+            statistics,
+            found.wanted,
+            view,
+            index=index,
+            text_of=text_of,
+            rank_weights=weights,
+        )
+        for hit in hits:
+            found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
+
+    def _begun(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        request: QueryRequest,
+        view: PeopleView,
+        withheld: Mapping[int, Cid],
+    ) -> Findings:
+        """Read the query, and collect the statistics for it.
+
+        Raises:
+            DomainError: the query cannot be read.
+        """
+        typed = TypedFilters()
+        try:
+            words, typed = split_filters(request.query)
+            langs = query_languages(db, self._config.config.lang)
+            query = parse_query(words, langs, lambda word: stems_beginning_with(db, word, langs))
+        except BadQuery as error:
+            if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
+                message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
+                raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
+            raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+        wanted = wanted_by(db, view, request, typed, self._env.now())
+        index.look_up(query.stems)
+        left_out = self._strangers.left_out(db, view.distances, withheld)
+        statistics = statistics_of(db, query, index, left_out)
+        sent = sent_part(query, told_statistics(db, query, index, left_out))
+        return Findings(query, statistics, sent, wanted, langs, unknown_words(query, index))
+
+    def _candidates(self, state: Findings, request: QueryRequest) -> list[PeerCandidate]:
+        view, scope = self._people.view, request.scope
+        # They have the texts that are not here.
+        confirming = state.unconfirmed_authors(request.limit)
+        promise: dict[AuthorId, float] = {}
+        for cid, ranked in state.ranks.items():
+            author = state.held[cid].record.author
+            promise[author] = promise.get(author, 0.0) + ranked.score
+        found = []
+        for device, link in self._network.links.items():
+            author = link.peer.author
+            if scope is Scope.HORIZON and author not in view.distances:
+                continue
+            found.append(
+                PeerCandidate(
+                    device,
+                    author,
+                    view.distances.get(author),
+                    promise.get(author, 0.0),
+                    unknown=author not in view.distances or not self._is_in_step(device),
+                    rtt_ms=link.rtt_ms,
+                    silences=self._silences.get(device, 0),
+                    confirms=author in confirming,
+                    slow=device in self._slow,
+                )
+            )
+        return found
+
+    async def _ask(
+        self,
+        device: DeviceId,
+        state: Findings,
+        budget: Budget,
+        request: QueryRequest,
+        query_id: bytes,
+        inbox: _Inbox,
+    ) -> None:
+        link = self._network.links.get(device)
+        if link is not None and state.sent is not None:
+            everybody = (self._env.keys.device, *self._network.links)
+            message = ask_message(
+                *state.sent,
+                state.wanted,
+                budget,
+                request,
+                query_id=query_id,
+                # In an order that does not say who asks.
+                seen=tuple(sorted(seen_hash(one, query_id) for one in everybody)),
+            )
+            try:
+                async for part, more in ask_peer(
+                    self._env, link, message, timeout_s=request.timeout_ms / 1000
+                ):
+                    await inbox.put((device, part, more))
+                return
+            except (LinkClosed, TimeoutError) as error:
+                log.event("query.unanswered", LogLevel.DEBUG, device=device.hex()[:16], error=str(error))
+        await inbox.put((device, None, False))
+
+    async def _next(
+        self,
+        fan: FanOut,
+        state: Findings,
+        inbox: _Inbox,
+        began: float,
+        request: QueryRequest,
+    ) -> list[AskPeer | TopChanged | Finished]:
+        now = self._env.monotonic() * 1000
+        deadline = began * 1000 + request.timeout_ms
+        wake = min(fan.wake_at(now) or deadline, deadline)
+        try:
+            async with asyncio.timeout(max(0.0, wake - now) / 1000 + 0.001):
+                device, found, more = await inbox.get()
+        except TimeoutError:
+            now = self._env.monotonic() * 1000
+            return [*fan.stop()] if now >= deadline else [*fan.tick(now)]
+        now = self._env.monotonic() * 1000
+        if found is None:
+            return [*fan.failed(device, now)]
+        self._silences.pop(device, None)
+        scores = await self._incoming.scored(state, found)
+        fan.confirm(state.unconfirmed_authors(request.limit))
+        return [*fan.answered(device, scores, now, more=more)]
+
+    async def _result(
+        self,
+        request: QueryRequest,
+        found: Findings,
+        fan: FanOut,
+        began: float,
+        shown: Shown | None = None,
+        *,
+        final: bool = False,
+        complete: bool = False,
+    ) -> QueryResult:
+        """Describe the state of a query; `shown` is given where it has been made already."""
+        if shown is None:
+            view = self._people.view
+            groups = await found.grouped(view, request)
+            presenter = Presenter(request, found, view, self._holders(), fan.sources)
+            shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
+        return QueryResult(
+            query=request.query,
+            complete=complete,
+            peers_known=len(self._network.links),
+            peers_asked=fan.asked,
+            peers_answered=fan.answers,
+            elapsed_ms=(self._env.monotonic() - began) * 1000,
+            hits=shown.hits,
+            hint=hint_for(found.query, found=bool(shown.hits)),
+            did_you_mean=shown.meant,
+        )

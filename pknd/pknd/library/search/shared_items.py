@@ -1,0 +1,102 @@
+"""Items by strangers that people near the user shared."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError, decode_record, verify_record
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Device, Record, Retraction, Share
+from pknd.network.channel.fetching import fetch_records
+from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.lookup import BY_NEAR, IN_CIRCLE, ITEM_KIND_LIST, decoded
+
+_TIMEOUT_S = 30.0
+_MOST = 50
+"""Items asked for at once, the newest shares first: each answer brings them whole."""
+_HELD = (
+    "SELECT 1 FROM record AS held WHERE held.item = record.item"  # noqa: S608
+    f" AND held.kind IN ({ITEM_KIND_LIST})"
+)
+
+
+class SharedItems:
+    """Fetches shared items that the peers do not send by themselves, as their authors are strangers.
+
+    For the same reason the person who shared an item is asked for it again at each meeting. The answer is the
+    retraction where the item was retracted since.
+    """
+
+    def __init__(self, env: Environment, people: CurrentView) -> None:
+        self._env = env
+        self._people = people
+
+    async def arrived(self, records: Sequence[Record], link: PeerLink) -> None:
+        """Fetch items that were shared just now and are missing."""
+        if any(record.kind == "share" for record in records):
+            await self._fetch(link, await self._env.store.read(_missing))
+
+    async def met(self, link: PeerLink) -> None:
+        """Fetch what a person shared, or learn that it was retracted."""
+        author = link.peer.author
+        if author in self._people.view.neighbours:
+            await self._fetch(link, await self._env.store.read(lambda db: _shared_by(db, author)))
+
+    async def _fetch(self, link: PeerLink, shares: Sequence[Share]) -> None:
+        wanted = tuple(dict.fromkeys(share.about for share in shares))
+        if not wanted:
+            return
+        blocks: list[bytes] = []
+        try:
+            async for reply in fetch_records(link, m.Fetch(wanted, devices=True), timeout_s=_TIMEOUT_S):
+                blocks += reply.blocks
+        except (LinkClosed, TimeoutError):
+            return
+        arrivals = await asyncio.to_thread(self._checked, blocks, frozenset(wanted))
+        if arrivals:
+            now, near = self._env.now(), self._people.view.near
+            await self._env.store.write(lambda db: ingest_many(db, arrivals, now=now, near=near))
+
+    def _checked(self, blocks: Sequence[bytes], wanted: frozenset[Cid]) -> list[Arrival]:
+        """The items that were asked for, the devices that signed them, and retractions; devices first."""
+        blocked = self._people.view.blocked
+        found = []
+        for block in blocks:
+            try:
+                record = decode_record(block)
+                verify_record(record)
+            except (RecordError, BadEncoding):
+                continue
+            asked = record.is_item and record.audience is None and record.id in wanted
+            if record.author not in blocked and (asked or isinstance(record.body, Device | Retraction)):
+                found.append(Arrival(record))
+        return sorted(found, key=lambda one: not isinstance(one.record.body, Device))
+
+
+def _missing(db: sqlite3.Connection) -> list[Share]:
+    return _shares(db, f"NOT EXISTS ({_HELD})")
+
+
+def _shared_by(db: sqlite3.Connection, author: bytes) -> list[Share]:
+    """What a person shared of strangers' items, the newest first."""
+    return _shares(
+        db,
+        f"author = ? AND NOT EXISTS ({_HELD} AND held.author IN (SELECT author FROM near))",  # noqa: S608
+        author,
+    )
+
+
+def _shares(db: sqlite3.Connection, condition: str, *values: object) -> list[Share]:
+    rows = db.execute(
+        f"SELECT block FROM record WHERE kind = 'share' AND shown AND ({BY_NEAR} OR {IN_CIRCLE})"  # noqa: S608
+        f" AND {condition} ORDER BY time DESC LIMIT ?",
+        (*values, _MOST),
+    )
+    return [body for (block,) in rows if isinstance(body := decoded(block).body, Share)]

@@ -1,0 +1,116 @@
+"""Whose summaries the figures of scores are taken from: those of people within the horizon (SPEC, Search).
+
+A stranger could make every word look frequent otherwise, and so change how others' items are ranked; and so
+could somebody nearer with summaries of texts that nobody ever sees.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import field
+from typing import TypeAlias, cast
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
+from pknd.storage.store.index.changes import changes
+from pknd.storage.store.index.index import IndexReader, Totals, collection
+from pknd.storage.store.rows import select_in
+
+_Row: TypeAlias = tuple[int, int, int]
+_MOST_REMEMBERED = 4096
+LEAST_NEAR = 50
+"""With fewer items of people within the horizon all that is held serves: words of so few say little."""
+
+
+@value_class
+class LeftOut:
+    """Documents that figures leave out, as a table by number, and the figures of the others: of `everything`
+    that can be read here, and of what is `public`. None: the others are too few, and nothing is left out."""
+
+    docs: NDArray[np.bool_]
+    everything: Totals | None
+    public: Totals | None
+    _frequencies: dict[tuple[frozenset[int], bool], int] = field(default_factory=dict)
+
+    def totals(self, *, public_only: bool) -> Totals | None:
+        return self.public if public_only else self.everything
+
+    def frequency(self, stems: frozenset[int], index: IndexReader, *, public_only: bool) -> int:
+        """How many of the other documents have one of some stems. To know it all their postings are read, so
+        it is remembered as long as this is."""
+        known = self._frequencies.get((stems, public_only))
+        if known is not None:
+            return known
+        found = index.documents(stems)
+        for public, docs in zip((False, True), found, strict=True):
+            if len(self._frequencies) < _MOST_REMEMBERED:
+                self._frequencies[(stems, public)] = len(docs) - self.count(docs)
+        docs = found[public_only]
+        return len(docs) - self.count(docs)
+
+    def count(self, docs: NDArray[np.uint32]) -> int:
+        """How many of some documents are left out."""
+        return int(self.docs[docs[docs < len(self.docs)]].sum())
+
+
+class Strangers:
+    """Remembers what was found until people or documents change; readers may share it."""
+
+    def __init__(self) -> None:
+        self._known: tuple[Collection[AuthorId], Collection[int], int, LeftOut | None] | None = None
+
+    def left_out(
+        self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
+    ) -> LeftOut | None:
+        """The documents of strangers, and those whose text nobody around has (`withheld`); None where there
+        are none, or too few others."""
+        # Not by how many documents there are: an edit need not change that.
+        now, known = changes(db), self._known
+        if known is not None and known[0] is near and known[1] is withheld and known[2] == now:
+            return known[3]
+        found = _left_out(db, near, withheld)
+        self._known = near, withheld, now, found
+        return found
+
+
+def _left_out(
+    db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int]
+) -> LeftOut | None:
+    authors = {AuthorId(author) for (author,) in db.execute("SELECT DISTINCT author FROM period_sum")}
+    documents: dict[int, tuple[int, bool]] = {
+        doc: (length, bool(public))
+        for author in sorted(authors - set(near))
+        for doc, length, public in db.execute(
+            "SELECT document.doc, document.length, document.public FROM record"
+            " JOIN document ON document.doc = record.rowid WHERE record.author = ?",
+            (author,),
+        )
+    }
+    unseen = select_in(db, "SELECT doc, length, public FROM document WHERE doc IN", list(withheld))
+    documents.update({doc: (length, bool(public)) for doc, length, public in cast(Iterator[_Row], unseen)})
+    if not documents:
+        return None
+    everything = _others(collection(db, public_only=False), [length for length, _ in documents.values()])
+    public = _others(
+        collection(db, public_only=True), [length for length, public in documents.values() if public]
+    )
+    if max(everything.documents, public.documents) < LEAST_NEAR:
+        return None
+    table = np.zeros(max(documents) + 1, np.bool_)
+    table[list(documents)] = True
+    return LeftOut(table, _if_enough(everything), _if_enough(public))
+
+
+def _if_enough(others: Totals) -> Totals | None:
+    return others if others.documents >= LEAST_NEAR else None
+
+
+def _others(whole: Totals, lengths: Sequence[int]) -> Totals:
+    """The figures of a collection without documents of these lengths."""
+    documents = whole.documents - len(lengths)
+    length = round(whole.mean_length * whole.documents) - sum(lengths)
+    return Totals(documents, length / documents if documents else 1.0)

@@ -1,0 +1,75 @@
+"""Texts of stored items, for phrases and passages."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.bookmarks import has_page
+from pknd.formats.capture.html import seen_text
+from pknd.network.contents.content import read_text
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.sources.web_pages import page_text
+
+TEXT_BYTES = 512 * 1024
+"""Beginning of a text in which phrases and passages are looked for."""
+
+
+REMEMBERED_CHARS = 1024 * 1024
+"""Texts that a query keeps in memory, together."""
+TextOf = Callable[[sqlite3.Connection, Held], str | None]
+"""Function that returns the visible text of an item, at most its first `TEXT_BYTES`; None if it is not
+here."""
+
+
+class PartialText(str):
+    """Note and excerpt of a bookmark without its page. A phrase that it lacks may still be in the page."""
+
+    __slots__ = ()
+
+
+class Texts:
+    """Reader of texts. `for_peers` leaves out the pages of bookmarks, which passages would copy."""
+
+    def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
+        self._for_peers = for_peers
+        self._files = files
+
+    def of(self, db: sqlite3.Connection, held: Held) -> str | None:
+        """Return the visible text of an item; None if it is not here."""
+        item = held.record.body
+        text = read_text(db, self._files, held, most=TEXT_BYTES)
+        if isinstance(item, Item) and has_page(held.record):
+            page = None if self._for_peers else page_text(db, held.record)
+            both = f"{text or ''}\n\n{without_heading(page or item.excerpt, item.title)}".strip()
+            return PartialText(both) if page is None else both
+        if text is None or not isinstance(item, Item) or item.payload is None:
+            return None
+        return seen_text(text, item.payload.type)
+
+
+def once_read(text_of: TextOf) -> TextOf:
+    """Remember texts during one query, which needs them for score, phrases and passage."""
+    known: dict[Cid, str] = {}
+    left = REMEMBERED_CHARS
+
+    def of(db: sqlite3.Connection, held: Held) -> str | None:
+        nonlocal left
+        text = known.get(held.record.id)
+        if text is None:
+            text = text_of(db, held)
+            if text is not None and len(text) <= left:
+                known[held.record.id] = text
+                left -= len(text)
+        return text
+
+    return of
+
+
+def without_heading(text: str, title: str) -> str:
+    """Remove a first line that only repeats the title, since the title is shown above the passage."""
+    first, _, rest = text.partition("\n")
+    return rest.lstrip("\n") if first.strip("# ").strip() == title and rest.strip() else text

@@ -1,0 +1,176 @@
+"""Documents whose text came or went since they were indexed (SPEC, On disk, Postings).
+
+Triggers note them in the table `unread_document` (migration 6). Only the difference is written
+to the index.
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.records.model import Item, Payload, Record
+from pkn_protocol.search.believed import PDF
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.documents import plain_terms, terms_of, text_stems, without_sketch
+from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.html import seen_text
+from pknd.network.contents.content import read_text
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.index import term_vectors, vocabulary
+from pknd.storage.store.index.doubted_authors import is_doubted
+from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
+from pknd.storage.store.index.postings import IndexedTerms
+from pknd.storage.store.records.lookup import get_row
+
+AT_ONCE = 100
+"""Documents that are read together …"""
+AT_ONCE_BYTES = 256 * 1024
+"""… and about so much text: some tens of milliseconds of analysis."""
+
+
+@value_class
+class Unread:
+    """Document as it is now.
+
+    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source.
+    `plain`: its postings are those of the first releases.
+    """
+
+    doc: int
+    record: Record
+    public: bool
+    is_whole: bool
+    is_here: bool
+    plain: bool
+    doubted: bool
+    text: str | None
+
+    @property
+    def pdf(self) -> Payload | None:
+        """The PDF that the text is still to be read from, which may take seconds."""
+        item = self.record.body
+        payload = item.payload if isinstance(item, Item) else None
+        is_due = payload is not None and payload.type == PDF and self.is_here and not self.is_whole
+        return payload if is_due else None
+
+
+@value_class
+class Change:
+    """Change of a document's postings: all of them `anew`, or the terms `added` and `dropped`."""
+
+    document: Unread
+    text: IndexedText | None = None
+    anew: bool = False
+    added: IndexedTerms | None = None
+    dropped: Sequence[int] = ()
+
+
+def unread(db: sqlite3.Connection, files: BlockFiles, pdfs: set[int]) -> list[Unread]:
+    """Read the next documents, newest first.
+
+    PDFs come last and one by one. `pdfs` has those that were passed over until now.
+    """
+    while found := _read(db, files, pdfs, among=False):
+        pdfs.update(one.doc for one in found if one.pdf is not None)
+        if texts := [one for one in found if one.pdf is None]:
+            return texts
+    while pdfs and not found:
+        newest = max(pdfs)
+        pdfs.remove(newest)
+        found = _read(db, files, {newest}, among=True)
+    return found
+
+
+def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
+    """Read the newest documents that are `among` some, or are not."""
+    rows = db.execute(
+        "SELECT doc, plain, public, doc IN (SELECT doc FROM whole_document),"
+        " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
+        " FROM unread_document JOIN document USING (doc)"
+        " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
+        (json.dumps([*docs]), among, AT_ONCE),
+    )
+    found: list[Unread] = []
+    size = 0
+    for doc, plain, public, is_whole, is_here in rows.fetchall():
+        held = get_row(db, doc)
+        if held is None:
+            continue
+        text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
+        doubted = is_doubted(db, held.record.author)
+        found.append(
+            Unread(doc, held.record, bool(public), bool(is_whole), bool(is_here), bool(plain), doubted, text)
+        )
+        size += 0 if text is None else len(text)
+        if size >= AT_ONCE_BYTES:
+            break
+    return found
+
+
+def change_of(one: Unread) -> Change:
+    """Work out the change of a document's postings. This analyses its text."""
+    item = one.record.body
+    text = None
+    if one.text is not None and isinstance(item, Item) and item.payload is not None:
+        text = text_stems(item, seen_text(one.text, item.payload.type))
+    if one.is_whole or not isinstance(item, Item):
+        # The words of a text that has gone are known only to the index. One that is here may lack its vector.
+        return Change(one, text, anew=one.is_whole and not one.is_here)
+    believed = without_sketch(one.record) if one.doubted else one.record
+    before = plain_terms(believed) if one.plain else terms_of(believed)
+    after = terms_of(believed, text)
+    if after.length != before.length or has_page(one.record):
+        # Each posting says how long its document is. The index alone knows whether the words of a page count.
+        return Change(one, text, anew=True)
+    added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
+    dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]
+    names = after.names if one.plain else {}
+    return Change(
+        one, text, added=IndexedTerms(one.doc, added, after.length, one.public, names), dropped=dropped
+    )
+
+
+def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
+    """Write changes in the caller's transaction, except for documents that have changed meanwhile."""
+    due = [one for one in changes if _is_due(db, one.document)]
+    db.executemany("DELETE FROM unread_document WHERE doc = ?", [(one.document.doc,) for one in due])
+    change_documents(
+        db,
+        [one.added for one in due if one.added is not None],
+        [(one.document.doc, stem) for one in due for stem in one.dropped],
+        whole=[one.document.doc for one in due if one.text is not None and not one.anew],
+    )
+    term_vectors.put(db, ((one.document.doc, one.text) for one in due if not one.anew))
+    vocabulary.put(
+        db,
+        (
+            (one.document.doc, one.document.record, "" if one.text is None else one.text.words)
+            for one in due
+            if not one.anew and (one.text is not None or one.document.plain)
+        ),
+    )
+    add_documents(
+        db,
+        [
+            NewDocument(one.document.doc, one.document.record, one.document.public, one.text)
+            for one in due
+            if one.anew
+        ],
+    )
+
+
+def _is_due(db: sqlite3.Connection, one: Unread) -> bool:
+    """Tell whether a document is still the one that was read.
+
+    SQLite reuses row numbers, and the text may have gone.
+    """
+    row = db.execute(
+        "SELECT record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
+        " FROM unread_document JOIN record ON record.rowid = doc WHERE doc = ?",
+        (one.doc,),
+    ).fetchone()
+    return row is not None and row[0] == one.record.id and (one.text is None or bool(row[1]))

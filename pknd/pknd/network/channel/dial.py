@@ -1,0 +1,280 @@
+"""Connecting to a listener: TLS, the key in its certificate, the WebSocket, the handshake."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import os
+import socket
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from email.utils import parsedate_to_datetime
+from hashlib import sha256
+from typing import Any
+
+import aiohttp
+from aiohttp.client_proto import ResponseHandler
+
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
+from pknd.network.channel.greeting import greet_server, refuse
+from pknd.network.channel.limits import Limits
+from pknd.network.channel.listener import CHANNEL_PATH
+from pknd.network.channel.tls import certificate_key, client_context
+
+NONCE_BYTES = 32
+
+
+@value_class
+class Dialled:
+    """An authenticated WebSocket to a listener."""
+
+    socket: FrameSocket
+    peer: PeerAuthenticated
+    address: str
+    """Of the listener, as the system knows it: what a name meant when it was dialled."""
+    time_ms: int | None
+    """The listener's clock, to the second, in ms since 1970."""
+
+
+class _WebSocket(aiohttp.ClientWebSocketResponse):
+    """Keeps the listener's answer, which holds the connection, and the time that it names."""
+
+    def __init__(
+        self,
+        reader: Any,
+        writer: Any,
+        protocol: str | None,
+        response: aiohttp.ClientResponse,
+        *more: Any,
+        **named: Any,
+    ) -> None:
+        super().__init__(reader, writer, protocol, response, *more, **named)
+        self.response = response
+        self.time_ms = _time_ms(response.headers.get("Date", ""))
+
+
+class _Connector(aiohttp.TCPConnector):
+    """Connector that also takes sockets which are connected already, each under a made-up host name."""
+
+    def __init__(self, context: ssl.SSLContext) -> None:
+        super().__init__(limit=0, use_dns_cache=False)
+        self._tls = context
+        self._numbers = itertools.count()
+        self._given: dict[str | None, list[socket.socket]] = {}
+
+    @contextlib.contextmanager
+    def named(self, connection: socket.socket) -> Iterator[str]:
+        name = f"{next(self._numbers)}.invalid"
+        self._given[name] = [connection]
+        try:
+            yield name
+        finally:
+            for unused in self._given.pop(name):
+                unused.close()
+
+    async def _create_connection(
+        self,
+        req: aiohttp.ClientRequest,
+        traces: Any,
+        timeout: aiohttp.ClientTimeout,  # noqa: ASYNC109
+    ) -> ResponseHandler:
+        given = self._given.get(req.url.host)
+        if given is None:
+            return await super()._create_connection(req, traces, timeout)
+        if not given:
+            # The library tries again when a connection ends without an answer.
+            raise ConnectionResetError
+        loop = asyncio.get_running_loop()
+        _, protocol = await loop.create_connection(
+            lambda: ResponseHandler(loop), sock=given.pop(), ssl=self._tls, server_hostname=""
+        )
+        return protocol
+
+
+class DialClient:
+    """Opens WebSockets to other daemons. Until the key in its certificate is known, nothing is sent to one
+    but the request for the WebSocket."""
+
+    def __init__(self, limits: Limits, *, random_bytes: Callable[[int], bytes]) -> None:
+        self._limits = limits
+        self._random_bytes = random_bytes
+        self._context = client_context()
+        self._connector = _Connector(self._context)
+        self._http = aiohttp.ClientSession(
+            connector=self._connector,
+            cookie_jar=aiohttp.DummyCookieJar(),
+            trust_env=False,
+            skip_auto_headers=("User-Agent",),
+            middlewares=(_no_redirect,),
+            ws_response_class=_WebSocket,
+        )
+
+    async def close(self) -> None:
+        await self._http.close()
+
+    async def dial(
+        self,
+        host: str,
+        port: int,
+        *,
+        local: Local,
+        token: bytes,
+        expected: DeviceId | None,
+        known: Callable[[DeviceId], Awaitable[bytes | None]],
+        check: Callable[[PeerAuthenticated], None],
+        over: socket.socket | None = None,
+        person: AuthorId | None = None,
+    ) -> Dialled:
+        """Connect and authenticate; `known` gives the `device` record of a device if it is held, and is not
+        waited for: what it has not given when the proof is made, the listener sends. `check` may refuse the
+        peer with a ChannelError. `over` is a connection to use in place of a new one.
+
+        Raises:
+            ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
+                answers, or nobody who speaks this protocol.
+        """
+        websocket = await (self._open(host, port) if over is None else self._open_over(over, port))
+        frames = FrameSocket(websocket, lambda: _abort(websocket), close_seconds=self._limits.close_seconds)
+        try:
+            certificate = _certificate(websocket)
+            key = DeviceId(_key(certificate))
+            async with asyncio.timeout(self._limits.handshake_seconds), _begun(known, key) as held:
+                handshake = ClientHandshake(
+                    local,
+                    nonce=self._random_bytes(NONCE_BYTES),
+                    token=token,
+                    certificate=sha256(certificate).digest(),
+                    certificate_key=key,
+                    expected=expected,
+                    person=person,
+                    known=held,
+                )
+                peer = await greet_server(frames, handshake)
+                check(peer)
+        except SocketEnded as error:
+            await refuse(frames, error)
+            raise ConnectionError("it closed the connection during the handshake") from error
+        except TimeoutError as error:
+            await refuse(frames, error)
+            raise TimeoutError("the handshake took too long") from error
+        except BaseException as error:
+            await refuse(frames, error)
+            raise
+        time_ms = websocket.time_ms if isinstance(websocket, _WebSocket) else None
+        return Dialled(frames, peer, _address(websocket) or host, time_ms)
+
+    async def _open_over(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
+        with self._connector.named(connection) as name:
+            try:
+                return await self._open(name, port)
+            except ConnectionError as error:
+                raise ConnectionError("the connection ended before the handshake") from error
+
+    async def _open(self, host: str, port: int) -> aiohttp.ClientWebSocketResponse:
+        address = f"[{host}]" if ":" in host else host
+        try:
+            async with asyncio.timeout(self._limits.dial_seconds):
+                return await self._http.ws_connect(
+                    f"https://{address}:{port}{CHANNEL_PATH}",
+                    ssl=self._context,
+                    compress=0,
+                    autoping=False,
+                    max_msg_size=MOST_FRAME_BYTES,
+                    timeout=aiohttp.ClientWSTimeout(ws_close=self._limits.close_seconds),
+                )
+        except TimeoutError as error:
+            raise TimeoutError("no answer") from error
+        except aiohttp.ClientConnectorError as error:
+            raise ConnectionError(_os_reason(error.os_error)) from error
+        except aiohttp.InvalidURL as error:
+            raise ConnectionError("not an address") from error
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            raise ConnectionError("another program answers there") from error
+
+
+@contextlib.asynccontextmanager
+async def _begun(
+    known: Callable[[DeviceId], Awaitable[bytes | None]], device: DeviceId
+) -> AsyncIterator[Callable[[], bytes | None]]:
+    """`known` under way for as long as the block lasts: gives what it found, None while there is nothing."""
+    found: list[bytes | None] = []
+
+    async def read() -> None:
+        try:
+            found.append(await known(device))
+        except Exception as error:
+            # The listener's record comes with its welcome then: no reason to go without the connection.
+            log.failure("channel.fault", error, device=device.hex()[:16])
+
+    reading = asyncio.create_task(read())
+    try:
+        yield lambda: found[0] if found else None
+    finally:
+        reading.cancel()
+        await asyncio.wait([reading])
+
+
+def _time_ms(date: str) -> int | None:
+    """The moment of an HTTP date (RFC 9110, 5.6.7); None where it is none."""
+    try:
+        return int(parsedate_to_datetime(date).timestamp() * 1000)
+    except (ValueError, OverflowError):
+        return None
+
+
+def _certificate(websocket: aiohttp.ClientWebSocketResponse) -> bytes:
+    tls: ssl.SSLObject | None = websocket.get_extra_info("ssl_object")
+    der = tls.getpeercert(binary_form=True) if tls is not None else None
+    if der is None:
+        raise ChannelError(CloseCode.WRONG_DEVICE, "it shows no certificate")
+    return der
+
+
+def _address(websocket: aiohttp.ClientWebSocketResponse) -> str | None:
+    name = websocket.get_extra_info("peername")
+    if not name:
+        return None
+    scope = name[3] if len(name) > 3 and "%" not in name[0] else 0
+    return f"{name[0]}%{scope}" if scope else str(name[0])
+
+
+def _key(certificate: bytes) -> bytes:
+    key = certificate_key(certificate)
+    if key is None:
+        raise ChannelError(CloseCode.WRONG_DEVICE, "its certificate has no device key")
+    return key
+
+
+def _os_reason(error: OSError) -> str:
+    if isinstance(error, ssl.SSLError):
+        return "the program there does not support TLS 1.3"
+    if isinstance(error, socket.gaierror):
+        return "unknown host name"
+    return os.strerror(error.errno).lower() if error.errno else "not reachable"
+
+
+def _abort(websocket: aiohttp.ClientWebSocketResponse) -> None:
+    """Drop the connection: what waits to be sent is given up. The library has no word for it."""
+    connection: socket.socket | None = websocket.get_extra_info("socket")
+    if connection is not None:
+        with contextlib.suppress(OSError):
+            connection.shutdown(socket.SHUT_RDWR)
+    if isinstance(websocket, _WebSocket):
+        websocket.response.close()
+
+
+async def _no_redirect(
+    request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A listener must not send us elsewhere: into the user's own network, for one."""
+    response = await handler(request)
+    if 300 <= response.status < 400:
+        response.close()
+        raise aiohttp.ClientConnectionError("it sends elsewhere")
+    return response

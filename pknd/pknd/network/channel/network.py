@@ -1,0 +1,427 @@
+"""Connections of this device: the listener, dialling, one connection a device, blocks."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import AsyncIterator, Callable
+from concurrent.futures import Future
+from dataclasses import replace
+from functools import partial
+from typing import Protocol
+
+from aiohttp import web
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.handshake import (
+    GREATEST_VERSION,
+    LEAST_VERSION,
+    Local,
+    PeerAuthenticated,
+    ServerHandshake,
+)
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.network.channel.blocks import BlockServer
+from pknd.network.channel.budgets import Bucket, Meter
+from pknd.network.channel.bulk import BulkClient
+from pknd.network.channel.dial import NONCE_BYTES, DialClient
+from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
+from pknd.network.channel.greeting import greet_client, refuse
+from pknd.network.channel.limits import Limits
+from pknd.network.channel.link import Link, LinkEnd
+from pknd.network.channel.listener import Guest, Listener
+from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.pinned import BlockSource
+from pknd.network.channel.ports import PortInUse as PortInUse
+from pknd.network.channel.ports import listening_sockets
+from pknd.network.channel.receiving import Receiving
+from pknd.network.channel.registry import Registry
+from pknd.network.channel.route import DIALLED, Route, Way
+from pknd.network.channel.tickets import Tickets
+from pknd.network.channel.tls import make_certificate, server_context
+from pknd.storage.config.settings import Listen
+
+_TOKEN_BYTES = 32
+
+
+class Handlers(Protocol):
+    """Reactions to connections, messages and requests of peers."""
+
+    def refusal(self, peer: PeerAuthenticated) -> str | None:
+        """Say why a peer is refused; None if it is welcome."""
+
+    def is_near(self, author: AuthorId) -> bool:
+        """Tell whether an author is within the horizon."""
+        ...
+
+    async def device_block(self, device: DeviceId) -> bytes | None:
+        """Return the `device` record of a device, if it is held."""
+
+    def told_time(self, device: DeviceId, time_ms: int) -> None:
+        """Note the time (ms since 1970) that a dialled listener has told."""
+
+    async def serve(self, link: Link) -> None:
+        """Work on a connection as long as it lives; cancelled with it."""
+
+    async def message(self, link: Link, message: m.Message) -> None:
+        """Take a message that is no request. The next one waits until this returns."""
+
+    def request(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        """Answer a request."""
+        ...
+
+    async def block(self, link: Link, cid: Cid) -> bytes | None:
+        """Return a block that the peer may see."""
+
+    def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:
+        """Note that a peer broke the protocol."""
+
+    def ended(self, link: Link) -> None:
+        """Note the end of a connection."""
+
+
+class Network:
+    """Connections of this device, one to each other device.
+
+    It is started once, and `stop` ends all connections. `clock` gives monotonic seconds.
+    """
+
+    def __init__(
+        self,
+        *,
+        author: AuthorId,
+        device_key: Ed25519Key,
+        device_record: bytes,
+        agent: str,
+        random_bytes: Callable[[int], bytes],
+        clock: Callable[[], float],
+        versions: tuple[int, int] = (LEAST_VERSION, GREATEST_VERSION),
+        handshake_seconds: float | None = None,
+        limits: Limits | None = None,
+    ) -> None:
+        chosen = limits if limits is not None else Limits()
+        self._limits = replace(chosen, handshake_seconds=handshake_seconds or chosen.handshake_seconds)
+        self.port = 0
+        self.addresses: tuple[str, ...] = ()
+        self._certificate = make_certificate(device_key)
+        least, greatest = versions
+        self._local = Local(
+            author, device_key, device_record, agent, self._certificate.digest, 0, least, greatest
+        )
+        self._device = DeviceId(device_key.public)
+        self._random_bytes = random_bytes
+        self._clock = clock
+        self._handlers: Handlers
+        self._strangers = Bucket(self._limits.strangers_burst, self._limits.strangers_rate, clock())
+        self._registry = Registry(self._device, self._limits)
+        self._blocks = BlockServer(
+            self._registry,
+            lambda link, cid: self._handlers.block(link, cid),
+            lambda author: self._handlers.is_near(author),
+            self._limits,
+            clock,
+        )
+        self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
+        self.open_socket: Callable[[Link], asyncio.Task[socket.socket]] | None = None
+        """Opens a connection for blocks to a peer that may be behind a router."""
+        self._listener = Listener(
+            server_context(self._certificate, random_bytes=random_bytes),
+            on_channel=self._accept,
+            on_block=self._blocks.answer,
+            tickets=self.tickets,
+            clock=clock,
+            limits=self._limits,
+        )
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._running: _Running | None = None
+
+    @property
+    def links(self) -> dict[DeviceId, Link]:
+        """The connections in use, one a device."""
+        return self._registry.links
+
+    def is_connected(self, device: DeviceId) -> bool:
+        return device in self._registry.links
+
+    def authors(self) -> frozenset[AuthorId]:
+        """Return the authors of all connected devices."""
+        return frozenset(link.peer.author for link in self.links.values())
+
+    async def start(self, listen: Listen, handlers: Handlers) -> None:
+        """Listen, and let `handlers` react to peers.
+
+        Raises:
+            PortInUse: the port that was asked for is taken, or the address is not this machine's.
+        """
+        self._handlers = handlers
+        sockets = listening_sockets(listen)
+        self.port = sockets[0].getsockname()[1]
+        self.addresses = tuple(_shown(listening.getsockname()) for listening in sockets)
+        self._local = replace(self._local, port=self.port)
+        await self._listener.start(sockets)
+        dialling = DialClient(self._limits, random_bytes=self._random_bytes)
+        self._running = _Running(dialling, BulkClient(self._limits))
+        log.event("network.listening", addresses=self.addresses)
+
+    async def stop(self) -> None:
+        """End all connections, telling the peers, and stop listening."""
+        running, self._running = self._running, None
+        self._listener.stop_listening()
+        for link in self._registry:
+            await link.close(CloseCode.GOING_AWAY, "stopping")
+        if self._tasks:
+            await asyncio.wait(self._tasks, timeout=self._limits.close_seconds)
+        for task in list(self._tasks):
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._listener.stop()
+        if running is not None:
+            await running.dialling.close()
+            await running.bulk.close()
+
+    async def dial(
+        self, host: str, port: int, *, expected: DeviceId | None = None, person: AuthorId | None = None
+    ) -> Link:
+        """Connect to a device and authenticate it. Return the present connection if there is one.
+
+        Raises:
+            ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
+        """
+        return await self._dial(host, port, expected, DIALLED, None, person)
+
+    async def dial_over(self, connection: socket.socket, route: Route) -> Link:
+        """Do as `dial` over a connected socket, which belongs to the network from now on."""
+        with connection:
+            host, port = connection.getpeername()[:2]
+            expected = None if route.contact is None else route.contact.device
+            return await self._dial(host, port, expected, route, connection)
+
+    async def adopt(self, connection: socket.socket, route: Route) -> None:
+        """Be the server on a connected socket, which belongs to the network from now on."""
+        await self._listener.adopt(connection, route)
+
+    async def _dial(
+        self,
+        host: str,
+        port: int,
+        expected: DeviceId | None,
+        route: Route,
+        over: socket.socket | None,
+        person: AuthorId | None = None,
+    ) -> Link:
+        if self._running is None:
+            raise ChannelError(CloseCode.GOING_AWAY, "not running")
+        token = self._random_bytes(_TOKEN_BYTES)
+        dialled = await self._running.dialling.dial(
+            host,
+            port,
+            local=self._local,
+            token=token,
+            expected=expected,
+            person=person,
+            known=self._handlers.device_block,
+            check=partial(self._check_welcome, route),
+            over=None if over is None else over.dup(),
+        )
+        if dialled.time_ms is not None:
+            self._handlers.told_time(dialled.peer.device, dialled.time_ms)
+        link = self._link(
+            dialled.socket,
+            dialled.peer,
+            dialled.address,
+            route,
+            outbound=True,
+            remote=(host, port),
+            token=token,
+        )
+        entered: asyncio.Future[Link] = asyncio.get_running_loop().create_future()
+        task = asyncio.create_task(self._attend(link, entered))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return await entered
+
+    async def drop(self, device: DeviceId, reason: str) -> None:
+        """Close the connection to a device, as one that is too many."""
+        link = self.links.get(device)
+        if link is not None:
+            await link.close(CloseCode.TOO_MANY, reason)
+
+    def check_all(self) -> None:
+        """Check soon which connections still live, after waking or when the network has changed."""
+        for link in self._registry:
+            link.check()
+
+    async def _accept(self, request: web.BaseRequest, guest: Guest) -> web.StreamResponse:
+        websocket = web.WebSocketResponse(
+            compress=False,
+            autoping=False,
+            max_msg_size=MOST_FRAME_BYTES,
+            timeout=self._limits.close_seconds,
+        )
+        websocket.headers["Server"] = "pkn"
+        await websocket.prepare(request)
+        frames = FrameSocket(websocket, guest.abort, close_seconds=self._limits.close_seconds)
+        token = self._random_bytes(_TOKEN_BYTES)
+        handshake = ServerHandshake(self._local, nonce=self._random_bytes(NONCE_BYTES), token=token)
+        try:
+            async with asyncio.timeout_at(guest.deadline):
+                peer = await greet_client(frames, handshake, partial(self._check_guest, guest.route))
+        except (ChannelError, SocketEnded, TimeoutError) as error:
+            guest.refused(await refuse(frames, error))
+            return websocket
+        guest.settle()
+        remote = (guest.address, guest.port)
+        link = self._link(
+            frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
+        )
+        # A task of its own, so that the end of the request does not cut the connection's last words short.
+        task = asyncio.create_task(self._attend(link, None))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        await asyncio.wait((task,))
+        return websocket
+
+    async def _attend(self, link: Link, entered: asyncio.Future[Link] | None) -> None:
+        """Serve a connection until it ends, if it is the one that stays."""
+        try:
+            kept = await self._registry.enter(link, now=self._clock())
+        except BaseException:
+            if entered is not None:
+                entered.cancel()
+            raise
+        if entered is not None and not entered.done():
+            entered.set_result(kept)
+        if kept is not link:
+            log.event("peer.duplicate", LogLevel.DEBUG, device=link.peer.device.hex()[:16])
+            return
+        device = link.peer.device.hex()[:16]
+        log.event(
+            "peer.connected",
+            device=device,
+            address=link.remote[0],
+            outbound=link.outbound,
+            way=link.route.way.value,
+        )
+        handlers = self._handlers
+        end = await link.run(
+            handlers.serve, handlers.request, handlers.message, lambda: self._on_end(link, handlers)
+        )
+        log.event(
+            "peer.disconnected",
+            LogLevel.WARNING if end.is_violation else LogLevel.INFO,
+            device=device,
+            code=end.code.name.lower(),
+            reason=end.reason,
+            by_peer=end.by_peer,
+        )
+
+    def _on_end(self, link: Link, handlers: Handlers) -> None:
+        self._registry.leave(link)
+        if link.ended is not None and link.ended.is_violation:
+            handlers.violated(link.peer, link.ended)
+        handlers.ended(link)
+
+    def _check_guest(self, route: Route, peer: PeerAuthenticated) -> None:
+        self._check_welcome(route, peer)
+        if self._handlers.is_near(peer.author) or peer.device in self.links:
+            return
+        strangers = sum(
+            not link.outbound and not self._handlers.is_near(link.peer.author) for link in self._registry
+        )
+        if strangers >= self._limits.strangers:
+            raise ChannelError(CloseCode.TOO_MANY, "too many strangers are connected; try later")
+
+    def _check_welcome(self, route: Route, peer: PeerAuthenticated) -> None:
+        route.check(peer)
+        if self._running is None:
+            raise ChannelError(CloseCode.GOING_AWAY, "stopping")
+        reason = self._handlers.refusal(peer)
+        if reason is not None:
+            raise ChannelError(CloseCode.BLOCKED, reason)
+
+    def _link(
+        self,
+        frames: FrameSocket,
+        peer: PeerAuthenticated,
+        address: str,
+        route: Route,
+        *,
+        outbound: bool,
+        remote: tuple[str, int],
+        token: bytes,
+    ) -> Link:
+        shared = None if self._handlers.is_near(peer.author) else self._strangers
+        return Link(
+            frames,
+            peer,
+            outbound=outbound,
+            remote=remote,
+            address=address,
+            route=route,
+            own_token=token,
+            fetch=self._fetch,
+            receive=self._receive,
+            meter=Meter(self._limits, self._clock(), shared),
+            clock=self._clock,
+            limits=self._limits,
+        )
+
+    async def _fetch(self, link: Link, cid: Cid, most_bytes: int) -> bytes | None:
+        bulk, source = self._bulk_of(link)
+        is_close, alive = link.is_close, lambda: not link.closed
+        return await bulk.fetch(source, cid, most_bytes=most_bytes, alive=alive, is_close=is_close)
+
+    async def _receive(self, link: Link, cid: Cid, into: Receiving) -> bool:
+        bulk, source = self._bulk_of(link)
+        is_close, alive = link.is_close, lambda: not link.closed
+        return await bulk.receive(source, cid, into, alive=alive, is_close=is_close)
+
+    def _bulk_of(self, link: Link) -> tuple[BulkClient, BlockSource]:
+        port = link.remote[1] if link.outbound else link.peer.port
+        if self._running is None or port == 0:
+            raise LinkClosed("blocks cannot be had there")
+        source = BlockSource(link.address, port, link.peer.certificate, link.peer.token)
+        can_be_dialled = link.route.way is Way.DIALLED and (link.outbound or is_loopback(link.address))
+        if self.open_socket is not None and not can_be_dialled:
+            opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, link))
+            source = replace(source, opener=opener, is_relayed=link.is_relayed)
+        return self._running.bulk, source
+
+
+@value_class
+class _Running:
+    """What is there between `start` and `stop`."""
+
+    dialling: DialClient
+    bulk: BulkClient
+
+
+def _from_thread(
+    loop: asyncio.AbstractEventLoop, begin: Callable[[], asyncio.Task[socket.socket]]
+) -> Future[socket.socket]:
+    """Have the loop open a socket. If the thread gives up meanwhile, the socket is closed."""
+    opening: Future[socket.socket] = Future()
+
+    def hand_over(task: asyncio.Task[socket.socket]) -> None:
+        error = ConnectionAbortedError("stopping") if task.cancelled() else task.exception()
+        if not opening.set_running_or_notify_cancel():
+            if error is None:
+                task.result().close()
+        elif error is None:
+            opening.set_result(task.result())
+        else:
+            opening.set_exception(error)
+
+    loop.call_soon_threadsafe(lambda: begin().add_done_callback(hand_over))
+    return opening
+
+
+def _shown(address: tuple[str, int]) -> str:
+    host, port = address[:2]
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

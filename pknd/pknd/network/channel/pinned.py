@@ -1,0 +1,251 @@
+"""HTTP connections to one certificate and no other, for threads; kept for a while for the next request."""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import CancelledError, Future
+from dataclasses import field
+from hashlib import sha256
+
+from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, request_head
+from pkn_protocol.values import value_class
+from pknd.network.channel.limits import Limits
+
+_IDLE_SECONDS = 30.0
+"""Half of what the other side keeps an idle connection for."""
+_MOST_IDLE = 64
+_MOST_HEAD_BYTES = 16 * 1024
+"""Status line and headers, and what was read along of the body: a listener here sends some 250 bytes."""
+_PIECE_SECONDS = 0.25
+"""As often as the owner looks at how far a transfer is. Over a fast way a piece is full long before."""
+
+
+@value_class
+class BlockSource:
+    """Where a peer gives blocks: the SHA-256 of its certificate, and the token that opens them."""
+
+    host: str
+    port: int
+    certificate: bytes
+    token: bytes
+    opener: Callable[[], Future[socket.socket]] | None = field(default=None, compare=False)
+    """Opens a connection to a peer that cannot simply be dialled."""
+    is_relayed: bool = False
+    """Each connection takes one of a friend's few pipes, so there is only one."""
+
+
+class WrongCertificate(Exception):
+    """Somebody else answers there: nothing was sent."""
+
+
+class PinnedConnection:
+    """One TLS connection to a source; the token goes to its certificate alone.
+
+    Used by one thread at a time, but for `abort`. Methods raise OSError (of which TimeoutError).
+    """
+
+    def __init__(self, source: BlockSource, context: ssl.SSLContext, limits: Limits) -> None:
+        self.source = source
+        self.idle_since = 0.0
+        self.was_used = False
+        self._context = context
+        self._limits = limits
+        self._tls: ssl.SSLSocket | None = None
+        self._abortable: socket.socket | None = None
+        self._opening: Future[socket.socket] | None = None
+        self._aborted = False
+        self._body: _Body | None = None
+
+    @property
+    def is_reusable(self) -> bool:
+        """Whether the last answer was read to its end and another request may follow."""
+        return self._body is not None and self._body.frees_connection and not self._aborted
+
+    def ask(self, path: str, headers: Mapping[str, str]) -> ReplyHead:
+        """Send a request; the answer up to its body.
+
+        Raises:
+            WrongCertificate, BadReply, OSError.
+        """
+        if self._tls is None:
+            self._tls = self._connected()
+        self._body = None
+        self._tls.sendall(request_head("GET", path, headers))
+        self.was_used = True
+        head, beginning = _read_head(self._tls)
+        if "transfer-encoding" in head.headers or "content-encoding" in head.headers:
+            raise BadReply("an encoding that was not asked for")
+        self._body = _Body(self._tls, head, beginning)
+        return head
+
+    def read_into(self, buffer: memoryview) -> int:
+        """The next bytes of the body: as many as fit, or as came in a quarter of a second; 0 at its end.
+
+        What came before an error is handed over, and the error raised at the next call.
+        """
+        return 0 if self._body is None else self._body.read_into(buffer)
+
+    def close(self) -> None:
+        self._body = None
+        if self._tls is not None:
+            self._tls.close()
+
+    def abort(self) -> None:
+        """From another thread: whatever waits on the socket ends. The descriptor stays open until `close`."""
+        self._aborted = True
+        if self._opening is not None:
+            self._opening.cancel()
+        if self._abortable is not None:
+            with contextlib.suppress(OSError):
+                # Of the class below: TLS has a `shutdown` that forgets its state under the reader's feet.
+                socket.socket.shutdown(self._abortable, socket.SHUT_RDWR)
+
+    def _connected(self) -> ssl.SSLSocket:
+        """TLS to the source; its certificate is looked at before anything is sent."""
+        tls = self._secured()
+        certificate = tls.getpeercert(binary_form=True)
+        if certificate is None or sha256(certificate).digest() != self.source.certificate:
+            tls.close()
+            raise WrongCertificate
+        tls.settimeout(self._limits.bulk_read_seconds)
+        return tls
+
+    def _secured(self) -> ssl.SSLSocket:
+        with self._dialled() if self.source.opener is None else self._opened(self.source.opener()) as raw:
+            raw.settimeout(self._limits.bulk_connect_seconds)
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            tls = self._context.wrap_socket(raw, do_handshake_on_connect=False)
+        self._watch(tls)
+        try:
+            tls.do_handshake()
+        except BaseException:
+            tls.close()
+            raise
+        return tls
+
+    def _opened(self, opening: Future[socket.socket]) -> socket.socket:
+        self._opening = opening
+        if self._aborted:
+            opening.cancel()
+        try:
+            return opening.result()
+        except CancelledError:
+            raise ConnectionAbortedError("given up") from None
+
+    def _dialled(self) -> socket.socket:
+        problem: OSError | None = None
+        found = socket.getaddrinfo(self.source.host, self.source.port, type=socket.SOCK_STREAM)
+        for family, kind, protocol, _, address in found:
+            raw = socket.socket(family, kind, protocol)
+            self._watch(raw)
+            try:
+                raw.settimeout(self._limits.bulk_connect_seconds)
+                raw.connect(address)
+            except OSError as error:
+                raw.close()
+                problem = error
+                continue
+            return raw
+        raise problem or ConnectionRefusedError("no address")
+
+    def _watch(self, opened: socket.socket) -> None:
+        self._abortable = opened
+        if self._aborted:
+            opened.close()
+            raise ConnectionAbortedError("given up")
+
+
+def _read_head(tls: ssl.SSLSocket) -> tuple[ReplyHead, bytes]:
+    """Return the head of a reply, and the bytes of its body that came with it."""
+    data = b""
+    while HEAD_END not in data:
+        if len(data) == _MOST_HEAD_BYTES:
+            raise BadReply("headers that are too long")
+        if not (piece := tls.recv(_MOST_HEAD_BYTES - len(data))):
+            raise ConnectionResetError("closed without an answer")
+        data += piece
+    head, _, beginning = data.partition(HEAD_END)
+    return ReplyHead(head), beginning
+
+
+class _Body:
+    """Body of a reply. Without a stated length it ends with the connection."""
+
+    def __init__(self, tls: ssl.SSLSocket, head: ReplyHead, beginning: bytes) -> None:
+        self._tls = tls
+        self._keeps_alive = head.keeps_alive
+        self._beginning = beginning
+        self._left = sys.maxsize if head.length is None else head.length
+        self._error: OSError | None = None
+
+    @property
+    def frees_connection(self) -> bool:
+        return self._keeps_alive and not self._left and not self._beginning
+
+    def read_into(self, buffer: memoryview) -> int:
+        if self._error is not None:
+            raise self._error
+        wanted = min(len(buffer), self._left)
+        filled = min(len(self._beginning), wanted)
+        buffer[:filled], self._beginning = self._beginning[:filled], self._beginning[filled:]
+        ends = time.monotonic() + _PIECE_SECONDS
+        try:
+            while filled < wanted and (count := self._tls.recv_into(buffer[filled:], wanted - filled)):
+                filled += count
+                if time.monotonic() >= ends:
+                    break
+        except OSError as error:
+            if not filled:
+                raise
+            self._error = error
+        self._left -= filled
+        return filled
+
+
+class Idle:
+    """Connections that wait for the next request, the latest used first."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._connections: list[PinnedConnection] = []
+        self._closed = False
+
+    def take(self, source: BlockSource) -> PinnedConnection | None:
+        with self._lock:
+            self._drop_old()
+            for number in range(len(self._connections) - 1, -1, -1):
+                if self._connections[number].source == source:
+                    return self._connections.pop(number)
+        return None
+
+    def put(self, connection: PinnedConnection) -> None:
+        connection.idle_since = time.monotonic()
+        with self._lock:
+            if self._closed:
+                connection.close()
+                return
+            self._connections.append(connection)
+            self._drop_old()
+
+    def close(self) -> None:
+        with self._lock:
+            self._closed = True
+            for connection in self._connections:
+                connection.close()
+            self._connections.clear()
+
+    def _drop_old(self) -> None:
+        oldest = time.monotonic() - _IDLE_SECONDS
+        kept = []
+        for number, connection in enumerate(self._connections):
+            if connection.idle_since < oldest or number < len(self._connections) - _MOST_IDLE:
+                connection.close()
+            else:
+                kept.append(connection)
+        self._connections = kept

@@ -1,0 +1,170 @@
+"""Writer of received blocks. Several blocks share one sync and one transaction.
+
+The next group gathers while one is being written, so a slow disk is waited for less often.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import Future, wait
+from contextlib import suppress
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.payload import BLOCK_BYTES
+from pkn_protocol.values import value_class
+from pknd.base.threads import over
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import put_block, put_files
+from pknd.storage.store.contents.partials import PartialFile
+from pknd.storage.store.errors import translated
+from pknd.storage.store.records.lookup import get_row
+
+_MOST_IN_GROUP = 16
+"""16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
+_GATHER_S = 0.08
+"""Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
+MOST_WAITING = 32
+"""Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
+
+
+class ItemGone(Exception):
+    """The item was retracted or forgotten while its content was being fetched."""
+
+
+@value_class
+class ReceivedBlock:
+    """A verified block, in memory or in a file under another name."""
+
+    cid: Cid
+    block: bytes | PartialFile
+
+    @property
+    def size(self) -> int:
+        return len(self.block) if isinstance(self.block, bytes) else self.block.length
+
+
+class BlockWriter:
+    """Writer for the blocks of one record.
+
+    `kept` is awaited after each group, with the blocks that are on disk and the ids of those that were lost.
+    """
+
+    def __init__(
+        self,
+        env: Environment,
+        record: int,
+        kept: Callable[[Sequence[ReceivedBlock], Sequence[Cid]], Awaitable[None]],
+    ) -> None:
+        self._env = env
+        self._record = record
+        self._kept = kept
+        self._waiting: list[ReceivedBlock] = []
+        self._group: list[ReceivedBlock] = []
+        self._came = asyncio.Event()
+        self._adopting: asyncio.Future[None] | None = None
+        self._syncing: dict[PartialFile, Future[None]] = {}
+        """Syncs that began when a file was complete. Most are done by the time its group is written."""
+        self.is_gone = False
+        """Whether the item is gone. Then nothing of its content is kept, not even partial files."""
+
+    @property
+    def cids(self) -> set[Cid]:
+        """Received blocks that are not on disk yet."""
+        return {received.cid for received in (*self._waiting, *self._group)}
+
+    @property
+    def is_full(self) -> bool:
+        return len(self._waiting) + len(self._group) >= MOST_WAITING
+
+    def put(self, received: ReceivedBlock) -> None:
+        if isinstance(received.block, PartialFile):
+            self._syncing[received.block] = self._env.store.files.sync(received.block)
+        self._waiting.append(received)
+        self._came.set()
+
+    async def run(self) -> None:
+        """Write groups until cancelled.
+
+        Raises:
+            ItemGone, DiskFull.
+        """
+        while True:
+            await self._came.wait()
+            await self._gather()
+            self._group = self._waiting[:_MOST_IN_GROUP]
+            del self._waiting[:_MOST_IN_GROUP]
+            if self._waiting:
+                self._came.set()
+            else:
+                self._came.clear()
+            if self._group:
+                kept = await self._keep(self._group)
+                lost = [received.cid for received in self._group if received.cid not in kept]
+                whole, self._group = [a for a in self._group if a.cid in kept], []
+                await self._kept(whole, lost)
+
+    async def _gather(self) -> None:
+        """Wait a moment for a full group, if a whole block shows that more may follow."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_GATHER_S):
+                while 0 < len(self._waiting) < _MOST_IN_GROUP and self._waiting[-1].size == BLOCK_BYTES:
+                    self._came.clear()
+                    await self._came.wait()
+
+    async def close(self) -> None:
+        """Close files that were not written, once no thread uses them.
+
+        They stay as complete partial files, unless the item is gone.
+        """
+        try:
+            if self._adopting is not None:
+                await over(self._adopting)
+                if not self._adopting.cancelled():
+                    self._adopting.exception()  # told to `run`, if that was not cancelled
+        finally:
+            if self._syncing:
+                await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
+            for received in (*self._waiting, *self._group):
+                if isinstance(received.block, PartialFile):
+                    received.block.close(keep=not self.is_gone)
+
+    async def _keep(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
+        if any(isinstance(received.block, PartialFile) for received in group):
+            self._adopting = asyncio.ensure_future(asyncio.to_thread(self._adopt, group))
+            await asyncio.shield(self._adopting)
+        store, record = self._env.store, self._record
+
+        def work(db: sqlite3.Connection) -> set[Cid]:
+            if get_row(db, record) is None:
+                self.is_gone = True
+                raise ItemGone
+            kept = set(
+                put_files(
+                    db,
+                    store.files,
+                    [(a.cid, a.size) for a in group if isinstance(a.block, PartialFile)],
+                    record=record,
+                )
+            )
+            for received in group:
+                if isinstance(received.block, bytes):
+                    put_block(db, store.files, received.cid, received.block, record=record)
+                    kept.add(received.cid)
+            return kept
+
+        return await store.write(work)
+
+    def _adopt(self, group: Sequence[ReceivedBlock]) -> None:
+        files = self._env.store.files
+        blocks = [(a.cid, a.block) for a in group if isinstance(a.block, PartialFile)]
+        try:
+            for _, block in blocks:
+                self._syncing[block].result()
+            files.adopt(blocks)
+        except OSError as error:
+            raise translated(error, self._env.store.path) from error
+        for _, block in blocks:
+            del self._syncing[block]
+            block.close()

@@ -1,0 +1,369 @@
+"""Fetcher of contents: short texts of near authors in the background, everything else on request."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sqlite3
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from contextlib import aclosing, asynccontextmanager
+from functools import partial
+from typing import Protocol
+
+from pkn_protocol.channel.messages import MOST_HAVE
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import PAYLOAD_BYTES
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.payload import BadManifest
+from pkn_protocol.search.believed import is_text
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import PeerLink
+from pknd.network.contents.block_writer import ItemGone
+from pknd.network.contents.download import ContentDownload
+from pknd.network.contents.sketch_check import SketchCheck
+from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
+from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
+from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
+from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.rows import parts
+
+BACKGROUND_BYTES = 64 * 1024
+"""Texts up to this size are fetched in the background, if their author is near enough. Own contents always
+are: they are missing only after a loss, and a friend may hold the last copy."""
+BACKGROUND_DISTANCE = 2
+BACKGROUND_EVERY_S = 60.0
+_GATHER_S = 0.1
+"""Records often come in a row. Their texts then share a request and a transaction."""
+LOOK_AGAIN_S = 0.5
+MOST_PUT_OFF_S = 30.0
+"""Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
+because a peer could announce more records for ever."""
+_BACKGROUND_PATIENCE_S = 30.0
+_SHORT_PATIENCE_S, _MOST_BESIDE = 5.0, 16
+"""Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
+_LOOKS = 8192
+"""Texts that are listed at once, which reads all missing ones."""
+_BATCH = 32
+"""Downloads between two checks of the room."""
+_AT_ONCE = 4
+_KEPT_FREE = 2 * 1024**3
+"""Bytes: the films of the user's large machine must not fill the small one."""
+_MOST_PASSED = 50_000
+
+
+class Room(Protocol):
+    """Room on the disk for other people's contents."""
+
+    async def has_room(self) -> bool:
+        """Tell whether the background fetch may go on."""
+        ...
+
+    async def make_room(self, size: int) -> None:
+        """Make room for so many bytes; raise DomainError if they do not fit."""
+
+
+class SharedDownload:
+    """Download with several followers. It goes on without them if `goes_on` is set."""
+
+    def __init__(self, download: ContentDownload, task: asyncio.Task[bool]) -> None:
+        self.download = download
+        self.task = task
+        self.followers = 0
+        self.goes_on = False
+
+    @property
+    def is_over(self) -> bool:
+        return self.task.done()
+
+    def result(self) -> bool:
+        """Return whether the content is here, after the download ended. Raises DomainError."""
+        return not self.task.cancelled() and self.task.result()
+
+    async def changed(self, count: int) -> None:
+        """Wait for progress since `download.changes` had that count, or for the end."""
+        if not self.is_over:
+            await self.download.changes.since(count)
+
+
+class Fetcher:
+    """One download an item; requests for the same item share it.
+
+    `catching_up` tells whether many records are still expected.
+    """
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        network: Network,
+        room: Room,
+        sketches: SketchCheck,
+        catching_up: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._env = env
+        self._sketches = sketches
+        self._small = SmallContents(env.store)
+        self._people = people
+        self._network = network
+        self._room = room
+        self._catching_up = catching_up
+        self._running: dict[int, SharedDownload] = {}
+        self._passed: set[Cid] = set()
+        """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
+        self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
+        """Own items whose content these devices do not have."""
+        self._tasks: set[asyncio.Task[bool]] = set()
+        self._wake = asyncio.Event()
+        self._news = 0
+        """Calls of `look_for_work`."""
+        self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
+
+    def _links(self) -> Sequence[PeerLink]:
+        return list(self._network.links.values())
+
+    def look_for_work(self) -> None:
+        """Look for missing texts again: new summaries are here, or a new peer is connected."""
+        self._news += 1
+        self._wake.set()
+        for fetching in self._running.values():
+            fetching.download.look_again()
+
+    async def run(self) -> None:
+        """Fetch short texts in the background, as long as the daemon runs."""
+        while True:
+            try:
+                async with asyncio.timeout(BACKGROUND_EVERY_S):
+                    await self._wake.wait()
+            except TimeoutError:
+                if self._env.keys.author in self._network.authors():
+                    # Another device of the user may have fetched them meanwhile.
+                    self._not_had[1].clear()
+            await asyncio.sleep(_GATHER_S)
+            self._wake.clear()
+            await self._records_come_first()
+            if self._links():
+                await self._background()
+
+    async def _records_come_first(self) -> None:
+        for _ in range(round(MOST_PUT_OFF_S / LOOK_AGAIN_S)):
+            if not self._catching_up():
+                return
+            await asyncio.sleep(LOOK_AGAIN_S)
+
+    async def fetch(self, held: Held, timeout_s: float) -> bool:
+        """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
+
+        Raises:
+            DomainError: the content does not fit into the room for others' contents, or on the disk.
+        """
+        async with self.following(held) as fetching:
+            if fetching is None:
+                return True
+            fetching.goes_on = True
+            await asyncio.wait((fetching.task,), timeout=timeout_s)
+            return fetching.is_over and fetching.result()
+
+    @asynccontextmanager
+    async def following(self, held: Held) -> AsyncIterator[SharedDownload | None]:
+        """Follow the download of an item's content; None if the content is here.
+
+        The download ends with its last follower. Received blocks are kept, and a complete content is marked
+        so.
+        """
+        if await self._env.store.read(lambda db: is_complete(db, held.rowid)):
+            yield None
+            return
+        fetching = self._running.get(held.rowid) or self._begin(held)
+        if fetching is None:
+            raise LookupError("an item without content")
+        fetching.followers += 1
+        fetching.download.is_abandoned = False
+        try:
+            yield fetching
+        finally:
+            fetching.followers -= 1
+            if not fetching.followers and not fetching.goes_on and not fetching.is_over:
+                fetching.download.is_abandoned = True
+                if not fetching.download.has_all:
+                    fetching.task.cancel()
+                    self._running.pop(held.rowid, None)
+
+    async def stop(self) -> None:
+        tasks = list(self._tasks)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _begin(self, held: Held) -> SharedDownload | None:
+        item = held.record.body
+        if not isinstance(item, Item) or item.payload is None:
+            return None
+        record, row = held.record, held.rowid
+
+        def absent(device: DeviceId) -> None:
+            # Other devices may not have fetched the text yet, or may not see it.
+            if device == record.by:
+                self.withheld.absent(record.id, row, self._env.monotonic())
+
+        download = ContentDownload(
+            self._env, self._links, row, record.author, record.by, item.payload, absent
+        )
+        task = asyncio.create_task(self._run(download, held, item.payload.size))
+        self._tasks.add(task)
+        fetching = SharedDownload(download, task)
+        self._running[held.rowid] = fetching
+
+        def over(task: asyncio.Task[bool]) -> None:
+            self._tasks.discard(task)
+            if self._running.get(held.rowid) is fetching:
+                del self._running[held.rowid]
+            download.changes.tell()
+            if not task.cancelled():
+                task.exception()  # followers get it from `result`; there may be none left
+
+        task.add_done_callback(over)
+        return fetching
+
+    async def _run(self, download: ContentDownload, held: Held, size: int) -> bool:
+        # The ceiling is for the contents of others.
+        if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
+            here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
+            await self._room.make_room(max(0, download.total - here))
+        try:
+            complete = await download.run()
+            if complete:
+                self.withheld.forget({held.record.id})
+                self._sketches.content_came(held.rowid)
+            return complete
+        except BadManifest as error:
+            self._passed.add(held.record.id)
+            self.withheld.contradicted(held.record.id, held.rowid, self._env.monotonic())
+            log.event("fetch.bad_manifest", LogLevel.WARNING, error=str(error))
+        except ItemGone:
+            log.event("fetch.item_gone", LogLevel.DEBUG)
+        return False
+
+    async def _background(self) -> None:
+        view, files = self._people.view, self._env.store.files
+        if files.spoiled:
+            # Blocks of own items are let go only on request: perhaps no other device has them.
+            await self._env.store.write(lambda db: let_go_of_spoiled(db, files, unless_of=view.me))
+        near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
+        near |= view.companions
+        if records := self.withheld.records:
+            self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
+        if len(self._passed) > _MOST_PASSED:
+            self._passed.clear()
+        devices = frozenset(link.peer.device for link in self._links())
+        if devices != self._not_had[0]:
+            self._not_had = (devices, set())
+        tried: set[Cid] = set()
+        while True:
+            if not await self._room.has_room():
+                near = set()
+            news = self._news
+            without = frozenset(tried | self._passed | self._not_had[1])
+            listed = await self._env.store.read(
+                partial(_wanted_unasked, me=view.me, near=near, without=without)
+            )
+            if not listed:
+                return
+            async with aclosing(self._fetch_listed(listed)) as steps:
+                async for done in steps:
+                    tried.update(done)
+                    await self._records_come_first()
+                    if self._news != news:
+                        # Newer texts come first.
+                        await asyncio.sleep(_GATHER_S)
+                        break
+                    if near and not await self._room.has_room():
+                        break
+
+    async def _fetch_listed(self, listed: Sequence[tuple[int, Cid]]) -> AsyncGenerator[list[Cid], None]:
+        """Fetch contents in steps, and yield the records that each step has tried."""
+        read, me = self._env.store.read, self._env.keys.author
+        for part in parts(listed, MOST_HAVE):
+            left: dict[int, Record] = {}
+            for held in await read(partial(_still_held, listed=part)):
+                if held.record.author == me or _has_text(held.record):
+                    left[held.rowid] = held.record
+                else:
+                    self._passed.add(held.record.id)
+            for request in in_requests([record for row, record in left.items() if row not in self._running]):
+                rows = await self._fetch_small(request)
+                if came := [left.pop(row).id for row in rows if row in left]:
+                    self.withheld.forget(came)
+                    yield came
+            for batch in parts([(row, record.id) for row, record in left.items()], _BATCH):
+                self._not_had[1].update(cid for row, cid in batch if left[row].author == me)
+                await self._download(await read(partial(_still_held, listed=batch)))
+                yield [cid for _, cid in batch]
+
+    async def _fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
+        neighbours = self._people.view.neighbours
+        try:
+            rows = await self._small.fetch(
+                wanted, [link for link in self._links() if link.peer.author in neighbours]
+            )
+        except DomainError as error:
+            log.event("fetch.failed", LogLevel.WARNING, error=error.message)
+            return []
+        if rows:
+            # Not through its queue, which these would overrun.
+            await self._sketches.check(*rows)
+        return rows
+
+    async def _fits(self, held: Held) -> bool:
+        """Tell whether a content may be fetched unasked, beside those that are in progress."""
+        item = held.record.body
+        if not isinstance(item, Item) or item.payload is None or item.payload.size <= BACKGROUND_BYTES:
+            return True
+        free = (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free
+        return (
+            item.payload.size + sum(one.download.total for one in self._running.values()) < free - _KEPT_FREE
+        )
+
+    async def _download(self, wanted: Sequence[Held]) -> None:
+        slots = asyncio.Semaphore(_AT_ONCE)
+
+        async def one(held: Held) -> None:
+            async with slots:
+                if not await self._fits(held):
+                    return
+                few = len(self._running) < _MOST_BESIDE
+                patience = _SHORT_PATIENCE_S if few else _BACKGROUND_PATIENCE_S
+                try:
+                    await self.fetch(held, patience)
+                except DomainError as error:
+                    log.event("fetch.failed", LogLevel.WARNING, error=error.message)
+
+        async with asyncio.TaskGroup() as tasks:
+            for held in wanted:
+                tasks.create_task(one(held))
+
+
+def _has_text(record: Record) -> bool:
+    item = record.body
+    return isinstance(item, Item) and item.payload is not None and is_text(item.payload)
+
+
+def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> list[Held]:
+    """Read records by row and id, without those that were retracted or replaced since they were listed."""
+    found = ((get_row(db, row), cid) for row, cid in listed)
+    return [
+        held for held, cid in found if held is not None and held.record.id == cid and held.head and held.shown
+    ]
+
+
+def _wanted_unasked(
+    db: sqlite3.Connection, me: AuthorId, near: set[bytes], without: frozenset[Cid]
+) -> list[tuple[int, Cid]]:
+    """List missing own contents, or else short ones of near authors."""
+    own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_LOOKS, without=without)
+    return own or missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without)

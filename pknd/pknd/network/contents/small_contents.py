@@ -1,0 +1,95 @@
+"""Contents of one small block, many in one request and one transaction (SPEC, Transport, Small blocks)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence, Set
+from typing import NamedTuple
+from weakref import WeakSet
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.records.ids import Cid, is_raw_cid, raw_cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.payload import stored_size
+from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.storage.store.contents.blocks import put_payloads
+from pknd.storage.store.store import Store
+
+_PATIENCE_S = 5.0
+
+
+class SmallContent(NamedTuple):
+    """The one block of a record's payload, and the bytes that it must have."""
+
+    record: Record
+    cid: Cid
+    size: int
+
+
+def in_requests(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
+    """Divide the small contents of some records into parts that fit into one reply."""
+    part: list[SmallContent] = []
+    total = 0
+    for record in records:
+        payload = record.body.payload if isinstance(record.body, Item) else None
+        if payload is None or not is_raw_cid(payload.cid):
+            continue
+        size = stored_size(payload.size, sealed=payload.key is not None)
+        if size > m.SMALL_BLOCK_BYTES:
+            continue
+        if total + size > m.MOST_RECORD_BYTES or len(part) == m.MOST_HAVE:
+            yield part
+            part, total = [], 0
+        part.append(SmallContent(record, payload.cid, size))
+        total += size
+    if part:
+        yield part
+
+
+class SmallContents:
+    """The quick way for what peers give at once. A `ContentDownload` finds out why the rest does not come."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._unable: WeakSet[PeerLink] = WeakSet()
+        """Connections that do not know the request, or did not answer it in time."""
+
+    async def fetch(self, wanted: Sequence[SmallContent], links: Sequence[PeerLink]) -> list[int]:
+        """Fetch a part of `in_requests`, and return the rows of the records whose content is here now.
+
+        Raises:
+            DiskFull.
+        """
+        blocks: dict[Cid, bytes] = {}
+        for link in links:
+            cids = {one.cid for one in wanted if one.record.author == link.peer.author}
+            blocks |= await self._ask(link, cids - blocks.keys())
+        # What a connected author left out mostly comes over HTTP, and must not wait for every other peer.
+        connected = {link.peer.author for link in links}
+        of_absent = {one.cid for one in wanted if one.record.author not in connected}
+        for link in links:
+            blocks |= await self._ask(link, of_absent - blocks.keys())
+        payloads = {
+            record.id: blocks[cid]
+            for record, cid, size in wanted
+            if cid in blocks and len(blocks[cid]) == size
+        }
+        if not payloads:
+            return []
+        return await self._store.write(lambda db: put_payloads(db, self._store.files, payloads))
+
+    async def _ask(self, link: PeerLink, cids: Set[Cid]) -> dict[Cid, bytes]:
+        if not cids or link in self._unable:
+            return {}
+        try:
+            reply = await link.request(m.Get(tuple(cids)), timeout_s=_PATIENCE_S)
+        except (LinkClosed, TimeoutError):
+            reply = None
+        if not isinstance(reply, m.Blocks):
+            self._unable.add(link)
+            return {}
+        blocks = {raw_cid(block): block for block in reply.blocks}
+        if not blocks.keys() <= cids:
+            await link.close(CloseCode.BAD_RECORD, "a block that was not asked for")
+            return {}
+        return blocks

@@ -1,0 +1,123 @@
+"""The side of the machine that invites another one: the invitation, and the `device` record for the guest."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Awaitable, Callable, Sequence
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.control.devices import InviteDeviceRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import Invitation, InviteRequest
+from pkn_protocol.invitations.devices import Consent, write_admission
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.recovery import MOST_READERS
+from pkn_protocol.records.signing import Ed25519Key
+from pknd.base.errors import DomainError
+from pknd.network.devices.exchange import StateExchange
+from pknd.network.invitations.admission import Guest, Spend, Unusable
+from pknd.network.invitations.service import InvitationDesk
+from pknd.social.people.devices import name_if_unnamed
+from pknd.storage.environment import Environment
+from pknd.storage.keys.author_key import author_key
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import current
+from pknd.storage.store.social.people import device_block, devices_of
+
+DEFAULT_MINUTES = 60
+MOST_MINUTES = 7 * 24 * 60
+"""The holder of such an invitation becomes the user, so it must not lie around."""
+MOST_DEVICES = MOST_READERS - 1
+
+
+class DeviceInvitations:
+    """Invitations for machines of the user, and their admission. `admitted` gets each new `device` record."""
+
+    def __init__(
+        self,
+        env: Environment,
+        desk: InvitationDesk,
+        exchange: StateExchange,
+        admitted: Callable[[Sequence[Record]], Awaitable[None]],
+    ) -> None:
+        self._env = env
+        self._desk = desk
+        self._exchange = exchange
+        self._admitted = admitted
+        self._keys: dict[int, Ed25519Key] = {}
+        """The author key by the number of an open invitation. Typed words never reach the disk."""
+
+    async def invite_device(self, request: InviteDeviceRequest) -> Invitation:
+        """Make an invitation for a further machine.
+
+        Raises:
+            DomainError: the recovery words are needed or wrong, or a limit is exceeded.
+        """
+        env, minutes = self._env, DEFAULT_MINUTES if request.minutes is None else request.minutes
+        if not 1 <= minutes <= MOST_MINUTES:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                "an invitation for a device lasts from a minute to a week",
+                "choose another time",
+            )
+        if len(await env.store.read(lambda db: devices_of(db, env.keys.author))) >= MOST_DEVICES:
+            raise DomainError(
+                ErrorCode.TOO_MANY,
+                f"you already have {MOST_DEVICES} devices, the maximum",
+                "remove one of them",
+            )
+        key = await self._author_key(request.words)
+        made = await self._desk.invite(InviteRequest(minutes, None, request.addresses), Kind.DEVICE)
+        self._keys[made.number] = key
+        asyncio.get_running_loop().call_later(
+            (made.expires - env.now()) / 1000, self._keys.pop, made.number, None
+        )
+        return made
+
+    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+        try:
+            consent = Consent.decode(guest.data)
+            # A guest who comes again gets the same record: one invitation admits one device.
+            record = None if guest.again else consent.signed_by(await self._key_for(guest))
+        except ValueError as error:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f"the request of the new device is invalid: {error}"
+            ) from None
+        await self._exchange.begin_sharing()
+
+        def work(db: sqlite3.Connection) -> bytes:
+            if record is not None:
+                spend(db)
+                outcome = ingest(db, record, now=self._env.now())
+                if outcome.status not in (Status.ADDED, Status.KNOWN):
+                    raise DomainError(ErrorCode.CONFLICT, f"the new device was refused: {outcome.reason}")
+                name_if_unnamed(db, consent.device, guest.name)
+            return self._reply(db, consent.device)
+
+        reply = await self._env.store.write(work)
+        self._keys.pop(guest.invitation, None)
+        if record is not None:
+            await self._admitted([record])
+        return reply
+
+    def _reply(self, db: sqlite3.Connection, device: DeviceId) -> bytes:
+        me = self._env.keys.author
+        if device not in devices_of(db, me):
+            raise Unusable
+        blocks = [device_block(db, device), device_block(db, self._env.keys.device)]
+        if (profile := current(db, me, "profile")) is not None:
+            blocks += [device_block(db, profile.record.by), profile.record.block]
+        return write_admission(list(dict.fromkeys(filter(None, blocks))))
+
+    async def _key_for(self, guest: Guest) -> Ed25519Key:
+        try:
+            return self._keys.get(guest.invitation) or await self._author_key(None)
+        except DomainError:
+            # The daemon was restarted, and the words are gone.
+            raise Unusable(JoinState.UNKNOWN) from None
+
+    async def _author_key(self, words: str | None) -> Ed25519Key:
+        return await asyncio.to_thread(author_key, self._env.home / "keys", self._env.keys.author, words)

@@ -1,0 +1,211 @@
+"""The side of the new machine: it gets its `device` record from the inviter, before its daemon starts."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+import time
+from collections.abc import AsyncIterator, Callable
+from functools import partial
+from hashlib import blake2b
+from importlib.metadata import version
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import Found
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.invitations.devices import GUEST_AGENT, Consent, read_admission
+from pkn_protocol.invitations.invitation import Invitation, Kind
+from pkn_protocol.invitations.proof import proof_of
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.network.channel.link import Link, LinkEnd
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.invitations.accepting import checked_invitation
+from pknd.network.invitations.introducers import dial_through
+from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
+from pknd.network.invitations.reaching import InviterNotReached, dial_inviter
+from pknd.network.peers.service import join_address
+from pknd.network.reach.memory import note_introducer
+from pknd.social.people.devices import host_name
+from pknd.storage.config.settings import Listen
+from pknd.storage.home import Home
+from pknd.storage.keys.secrets import (
+    SEED_BYTES,
+    finish_joining,
+    is_recovering,
+    joining_seed,
+    keep_joining_seed,
+    known_author,
+)
+from pknd.storage.store.engine.database import owner_of
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.social.peers import add_address
+from pknd.storage.store.social.recovery import begin_recovery, state_is_back
+from pknd.storage.store.store import Store
+
+_REFUSALS = {
+    m.JoinState.UNKNOWN: "the other machine no longer has this invitation",
+    m.JoinState.EXPIRED: EXPIRED,
+    m.JoinState.USED: "another machine has used this invitation",
+}
+
+
+def device_invitation(text: str, *, now: int) -> Invitation:
+    """Read the invitation for a further machine.
+
+    Raises:
+        DomainError: it is none, is for another person, or has expired.
+    """
+    invitation = checked_invitation(text)
+    if invitation.kind is not Kind.DEVICE:
+        raise DomainError(
+            ErrorCode.BAD_INVITATION,
+            "this invitation is for another person, not for a further machine",
+            NextStep(Step.INVITE_DEVICE),
+        )
+    if invitation.expires + CLOCKS_DIFFER_MS < now:
+        raise DomainError(ErrorCode.CONFLICT, EXPIRED, NextStep(Step.INVITE_DEVICE))
+    return invitation
+
+
+@value_class
+class DeviceJoin:
+    """One try to make a home a device of the inviter; `now` in ms since 1970.
+
+    The home is new, or the inviter's already, such as a copy. That one keeps all it has, under a new key.
+    """
+
+    home: Home
+    invitation: Invitation
+    now: int
+    random_bytes: Callable[[int], bytes]
+
+    async def run(self) -> None:
+        """Join, and leave keys and database ready for the daemon.
+
+        Raises:
+            DomainError: the home is another person's, or the inviter was not reached or refused.
+        """
+        home, is_new = self.home, not self.home.database.exists()
+        owner = known_author(home.keys) or (None if is_new else owner_of(home.database) or b"")
+        if owner is not None and not self.invitation.is_by(AuthorId(owner)):
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{home.folder} already has another identity",
+                "name a new home with --home",
+            )
+        link, records = await self._admission(joining_seed(home.keys) or self.random_bytes(SEED_BYTES))
+        finish_joining(home.keys, link.peer.author, records[0].block)
+
+        def work(db: sqlite3.Connection) -> None:
+            for record in records:
+                ingest(db, record, now=max(self.now, record.time))
+            if link.route.relay is not None:
+                note_introducer(db, link.peer.author, link.route.relay.author)
+            dialled = link.route.relay or link.peer
+            add_address(db, dialled.device, dialled.author, join_address(*link.remote), Found.MANUAL)
+            if is_new:
+                # Else friends would get an empty state to keep, in place of the person's.
+                begin_recovery(db, self.now)
+            else:
+                # The inviter gives the state, and adds it to this home's. One from friends would replace it.
+                state_is_back(db, now=self.now, by_words=is_recovering(home.keys))
+
+        store = Store.open(home.folder)
+        try:
+            await store.write(work)
+        finally:
+            await store.close()
+
+    async def _admission(self, seed: bytes) -> tuple[Link, list[Record]]:
+        network = self._guest_network(seed)
+        await network.start(Listen("127.0.0.1", 0), _GuestHandlers())
+        try:
+            link = await dial_inviter(network, partial(dial_through, network), self.invitation)
+            return link, await self._ask(link, seed)
+        except InviterNotReached as error:
+            problems = "; ".join(f"{one.address}: {one.problem}" for one in error.problems)
+            raise DomainError(
+                ErrorCode.UNREACHABLE,
+                f"the other machine was not reached ({problems})",
+                "check that pknd runs there, and try again",
+            ) from None
+        except (LinkClosed, TimeoutError):
+            raise DomainError(ErrorCode.UNREACHABLE, "the connection ended too early", "try again") from None
+        finally:
+            await network.stop()
+
+    async def _ask(self, link: Link, seed: bytes) -> list[Record]:
+        consent = Consent.of(link.peer.author, Ed25519Key.from_seed(seed), self.now)
+        proof = proof_of(Kind.DEVICE, self.invitation.secret, link.peer.transcript)
+        # If the answer is lost, the next try is by the same guest and gets it again.
+        keep_joining_seed(self.home.keys, seed)
+        reply = await link.request(m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_SECONDS)
+        if isinstance(reply, m.Joined) and reply.state in _REFUSALS:
+            keep_joining_seed(self.home.keys, None)
+            raise DomainError(ErrorCode.CONFLICT, _REFUSALS[reply.state], NextStep(Step.INVITE_DEVICE))
+        try:
+            data = reply.data if isinstance(reply, m.Joined) else b""
+            return read_admission(data, link.peer.author, consent.device)
+        except ValueError:
+            raise DomainError(
+                ErrorCode.UNREACHABLE,
+                "the other machine could not admit this one",
+                "check the clocks of both, and the log there",
+            ) from None
+
+    def _guest_network(self, seed: bytes) -> Network:
+        """Make a network under keys for this purpose alone: a device belongs to its first author for good."""
+        author_key, device_key = (
+            Ed25519Key.from_seed(blake2b(key=seed, person=person, digest_size=SEED_BYTES).digest())
+            for person in (b"pkn guest author", b"pkn guest device")
+        )
+        author = AuthorId(author_key.public)
+        return Network(
+            author=author,
+            device_key=device_key,
+            device_record=Consent.of(author, device_key, self.now).signed_by(author_key).block,
+            agent=f"{GUEST_AGENT}{version('pknd')}",
+            random_bytes=self.random_bytes,
+            clock=time.monotonic,
+        )
+
+
+class _GuestHandlers:
+    """Handlers of a machine that has nothing yet, and only makes one request."""
+
+    def refusal(self, peer: PeerAuthenticated) -> str | None:
+        return None
+
+    def is_near(self, author: AuthorId) -> bool:
+        return False
+
+    async def device_block(self, device: DeviceId) -> bytes | None:
+        return None
+
+    def told_time(self, device: DeviceId, time_ms: int) -> None:
+        pass
+
+    async def serve(self, link: Link) -> None:
+        await asyncio.Event().wait()
+
+    async def message(self, link: Link, message: m.Message) -> None:
+        pass
+
+    async def request(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        yield m.Unsupported(type(message).__name__.lower())
+
+    async def block(self, link: Link, cid: Cid) -> bytes | None:
+        return None
+
+    def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:
+        pass
+
+    def ended(self, link: Link) -> None:
+        pass

@@ -1,0 +1,226 @@
+"""The topics of the own state: how each is read from this machine's tables, and written into them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from hashlib import blake2b
+from itertools import count
+
+from pkn_protocol.control.people import Found
+from pkn_protocol.records import limits
+from pkn_protocol.records.bodies import KEY_BYTES
+from pkn_protocol.records.cbor import Value, decode, encode
+from pkn_protocol.records.fields import Fields, checked_list, checked_text
+from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
+from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
+from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
+from pkn_protocol.values import value_class
+from pknd.network.peers.service import parse_address
+from pknd.social.people.devices import is_device_name
+from pknd.social.people.petnames import checked_petname
+from pknd.storage.keys.secrets import Keys
+from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.social.device_names import device_names, name_device
+from pknd.storage.store.social.other_devices import take_epoch, take_opinion
+from pknd.storage.store.social.peers import add_address, peers
+from pknd.storage.store.social.people import choose_petname, chosen_petnames, holder_of_petname, opinions
+
+_LATEST = 2**48
+_TEXT_BYTES = limits.RECORD_BYTES
+_SUFFIX_CHARS = 4
+
+
+@value_class
+class Topic:
+    """`read` gives the values by name. `write` takes one, and raises ValueError or DomainError if it is bad.
+
+    `can_unset`: a name that `read` no longer gives was removed by the user.
+    """
+
+    read: Callable[[sqlite3.Connection, Keys], Mapping[str, bytes]]
+    write: Callable[[sqlite3.Connection, Keys, str, bytes], None]
+    can_unset: bool = False
+
+
+def _fields(value: bytes) -> Fields:
+    return Fields(decode(value, most_bytes=limits.RECORD_BYTES))
+
+
+def _key(name: str) -> bytes:
+    key = bytes.fromhex(name)
+    if len(key) != KEY_BYTES or key.hex() != name:
+        raise ValueError("not a key")
+    return key
+
+
+def _read_trust(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    rows = db.execute("SELECT author, trust, since FROM person")
+    return {author.hex(): encode({"trust": trust, "since": since}) for author, trust, since in rows}
+
+
+def trust_since(value: bytes) -> int:
+    """Return the time at which the user formed an opinion."""
+    return _fields(value).integer("since", 0, _LATEST)
+
+
+def _write_trust(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    said = _fields(value).text("trust", _TEXT_BYTES)
+    trust = said if said in (TRUSTED, BLOCKED) else NEITHER
+    take_opinion(db, keys.author, AuthorId(_key(name)), trust, trust_since(value))
+
+
+def _read_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {author.hex(): one.petname.encode() for author, one in opinions(db).items() if one.petname}
+
+
+def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    person, petname = AuthorId(_key(name)), checked_petname(value.decode() or None)
+    names = {person: petname}
+    if petname is not None and (holder := holder_of_petname(db, petname)) not in (None, person):
+        # If one of them kept the name, `--to NAME` would reach the wrong person on one of the machines.
+        names = {one: f"{petname} {did_key(one)[-_SUFFIX_CHARS:]}" for one in (person, holder) if one}
+    for author, given in names.items():
+        db.execute("UPDATE OR IGNORE person SET petname = ? WHERE author = ?", (given, author))
+
+
+def _read_chosen(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {author.hex(): petname.encode() for author, petname in chosen_petnames(db).items()}
+
+
+def _write_chosen(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    choose_petname(db, AuthorId(_key(name)), value.decode())
+
+
+def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    # Any stranger can grant keys, as many as they like. Those stay on the machine that got them.
+    rows = db.execute(
+        "SELECT tag, secret, author, circle, made FROM epoch WHERE author = ?"
+        " OR author IN (SELECT author FROM near UNION SELECT author FROM person)"
+        " OR 'circle:' || circle IN (SELECT key FROM setting)",
+        (keys.author,),
+    )
+    return {
+        tag.hex(): encode({"key": secret, "owner": owner, "circle": circle, "made": made})
+        for tag, secret, owner, circle, made in rows
+    }
+
+
+def _write_epoch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    f = _fields(value)
+    epoch = KnownEpoch(
+        f.bytes("key", KEY_BYTES), f.text("circle", _TEXT_BYTES), f.integer("made", 0, _LATEST)
+    )
+    take_epoch(db, AuthorId(f.bytes("owner", KEY_BYTES)), epoch)
+
+
+def _read_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {circle: b"in" if is_in else b"out" for circle, is_in in choices_of_circles(db).items()}
+
+
+def _write_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    choose_circle(db, name, is_in=value == b"in")
+
+
+def _read_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {device.hex(): name.encode() for device, name in device_names(db).items()}
+
+
+def _write_name(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    if not is_device_name(value.decode()):
+        raise ValueError("not the name of a device")
+    name_device(db, DeviceId(_key(name)), value.decode())
+
+
+def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    friends = {keys.author, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
+    return {
+        row.device.hex(): encode({"author": row.author, "address": row.addresses[0]})
+        for row in peers(db)
+        if row.author is not None and row.author in friends and row.addresses
+    }
+
+
+def _write_address(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    f, device = _fields(value), DeviceId(_key(name))
+    address = f.text("address", limits.NAME_BYTES)
+    parse_address(address)
+    if device != keys.device:
+        add_address(db, device, AuthorId(f.bytes("author", KEY_BYTES)), address, Found.INTRODUCED)
+
+
+def _watch_value(watch: SavedWatch) -> bytes:
+    fields: dict[str, Value | None] = {
+        "name": watch.name,
+        "query": watch.query,
+        "tags": list(watch.tags),
+        "author": watch.author,
+        "kind": watch.kind,
+        "since": watch.since,
+        "made": watch.made,
+    }
+    return encode({name: value for name, value in fields.items() if value is not None})
+
+
+def _watch_name(watch: SavedWatch) -> str:
+    """Name a question by a digest, since the name outlives the question."""
+    return blake2b(_watch_value(watch), digest_size=16).hexdigest()
+
+
+def _read_watches(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {_watch_name(watch): _watch_value(watch) for watch in saved_watches(db)}
+
+
+def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    if value == UNSET:
+        for watch in saved_watches(db):
+            if _watch_name(watch) == name:
+                remove_watch(db, watch.name)
+        return
+    f = _fields(value)
+    author, tags = f.optional_bytes("author", KEY_BYTES, KEY_BYTES), f.take("tags")
+    watch = SavedWatch(
+        f.text("name", _TEXT_BYTES),
+        f.text("query", _TEXT_BYTES, least=0),
+        tuple(checked_text(tag, "tags", _TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))),
+        None if author is None else AuthorId(author),
+        f.optional_text("kind", _TEXT_BYTES),
+        f.optional_integer("since", -_LATEST, _LATEST),
+        f.integer("made", 0, _LATEST),
+    )
+    if _watch_name(watch) != name:
+        raise ValueError("a question with unknown fields")
+    _save_beside(db, watch)
+
+
+def _save_beside(db: sqlite3.Connection, watch: SavedWatch) -> None:
+    """Save a question. Of two different ones with one name, the later one gets a number."""
+    held = find_watch(db, watch.name)
+    if held is None:
+        save_watch(db, watch)
+        return
+    first, later = sorted((held, watch), key=lambda one: (one.made, _watch_name(one)))
+    if _watch_value(replace(later, name=first.name, made=first.made)) == _watch_value(first):
+        db.execute(
+            "UPDATE watch SET name = ?, made = ? WHERE number = ?", (first.name, first.made, held.number)
+        )
+        return
+    free = next(name for n in count(2) if find_watch(db, name := f"{later.name}-{n}") is None)
+    if later is held:
+        db.execute("UPDATE watch SET name = ? WHERE number = ?", (free, held.number))
+    save_watch(db, watch if later is held else replace(watch, name=free))
+
+
+TOPICS: Mapping[str, Topic] = {
+    TRUST: Topic(_read_trust, _write_trust),
+    PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
+    "chosen": Topic(_read_chosen, _write_chosen),
+    "circle": Topic(_read_choices, _write_choice),
+    "epoch": Topic(_read_epochs, _write_epoch),
+    "watch": Topic(_read_watches, _write_watch, can_unset=True),
+    "device": Topic(_read_names, _write_name),
+    ADDRESS: Topic(_read_addresses, _write_address),
+}
+"""In the order of writing: a petname needs its person. The topic `config` is in a file, not in tables."""

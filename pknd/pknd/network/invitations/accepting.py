@@ -1,0 +1,171 @@
+"""Invitations of others, for the control API: accept, list and give up."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+
+from pkn_protocol.control import invitations as shapes
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation, Kind
+from pkn_protocol.invitations.text import read_invitation, write_invitation
+from pkn_protocol.records.ids import did_key
+from pknd.base.errors import DomainError
+from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, Attempt, Joining
+from pknd.network.peers.service import join_address
+from pknd.social.people.petnames import checked_petname
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import (
+    SavedInvitation,
+    find_invitation,
+    forget_old_invitations,
+    save_invitation,
+    saved_invitations,
+)
+
+MOST_JOINS = 32
+"""Invitations that are tried or ended. Each is dialled again and again."""
+FIRST_ROUND_SECONDS = 15.0
+"""The user waits for the first try for so long."""
+_FLAWS = {
+    Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
+    Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
+    Flaw.TYPO: ("the invitation has a typing error", "copy it again"),
+    Flaw.TOO_NEW: ("this invitation is from a newer pkn", "update pkn on this machine"),
+}
+
+
+class Joins:
+    """Invitations of others that the user accepts."""
+
+    def __init__(self, env: Environment, people: People, joining: Joining) -> None:
+        self._env = env
+        self._people = people
+        self._joining = joining
+
+    async def join(self, request: shapes.JoinRequest) -> shapes.Joining:
+        """Accept an invitation, and wait until the inviter was tried once. The daemon goes on trying.
+
+        Raises:
+            DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
+        """
+        content = self._read(request.invitation)
+        petname, now = self._petname(request.petname, content), self._env.now()
+        text = write_invitation(content)
+
+        def work(db: sqlite3.Connection) -> SavedInvitation:
+            forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
+            waiting = [one.text for one in saved_invitations(db, own=False) if one.joined is None]
+            if text not in waiting and len(waiting) >= MOST_JOINS:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"{MOST_JOINS} invitations are waiting already, the maximum",
+                    Notice("give some of them up", NextStep(Step.LIST_JOINS)),
+                )
+            return save_invitation(db, text, own=False, petname=petname, now=now)
+
+        attempt = self._joining.begin(await self._env.store.write(work))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(FIRST_ROUND_SECONDS):
+                await attempt.round_over.wait()
+        shape = await self._shape(attempt.saved, attempt)
+        if attempt.is_over:
+            # The user gets to know it now. What happens later is news.
+            await self._joining.give_up(attempt.saved.number)
+        if attempt.ended is not None:
+            raise _unusable(attempt.ended)
+        return shape
+
+    async def joins(self) -> shapes.Joins:
+        """List the invitations that are still tried, and those that ended in vain."""
+        saved = await self._env.store.read(lambda db: saved_invitations(db, own=False))
+        attempts = self._joining.attempts
+        waiting = [one for one in saved if one.joined is None]
+        return shapes.Joins(tuple([await self._shape(one, attempts.get(one.number)) for one in waiting]))
+
+    async def give_up(self, number: int) -> shapes.Joining:
+        """Try an invitation no more.
+
+        Raises:
+            DomainError: there is none of this number.
+        """
+        saved = await self._env.store.read(lambda db: find_invitation(db, number))
+        if saved is None or saved.own or saved.joined is not None:
+            raise DomainError(
+                ErrorCode.NO_SUCH_INVITATION,
+                f"no invitation {number} is waiting",
+                NextStep(Step.LIST_JOINS),
+            )
+        shape = await self._shape(saved, self._joining.attempts.get(number))
+        await self._joining.give_up(number)
+        return shape
+
+    def _read(self, text: str) -> Invitation:
+        content = checked_invitation(text)
+        if content.kind is Kind.DEVICE:
+            raise DomainError(
+                ErrorCode.BAD_INVITATION,
+                "this invitation is for a further machine, not for another person",
+                NextStep(Step.JOIN_DEVICE),
+            )
+        view = self._people.view
+        if content.is_by(view.me):
+            raise DomainError(
+                ErrorCode.CONFLICT, "this invitation is your own", "send it to the person whom you invite"
+            )
+        for author in view.blocked:
+            if content.is_by(author):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"this invitation is from {view.name(author)[0]}, whom you have blocked",
+                    NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}),
+                )
+        if content.expires + CLOCKS_DIFFER_MS < self._env.now():
+            raise _unusable(EXPIRED)
+        return content
+
+    def _petname(self, given: str | None, content: Invitation) -> str | None:
+        """Check the petname now, since there may be nobody to ask later."""
+        petname, view = checked_petname(given), self._people.view
+        for author, opinion in view.opinions.items():
+            taken = petname is not None and opinion.petname == petname and opinion.trust != Trust.NONE
+            if taken and not content.is_by(author):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"the petname {petname!r} already belongs to somebody else",
+                    "choose another petname",
+                )
+        return petname
+
+    async def _shape(self, saved: SavedInvitation, attempt: Attempt | None) -> shapes.Joining:
+        content, inviter = saved.content, None if attempt is None else attempt.inviter
+        ended = saved.ended if attempt is None else attempt.ended
+        state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
+        return shapes.Joining(
+            number=saved.number,
+            kind=content.kind.name.lower(),
+            state=state if inviter is None else shapes.JoinState.JOINED,
+            since=saved.made,
+            expires=content.expires,
+            addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
+            problems=() if attempt is None else attempt.problems,
+            petname=saved.petname,
+            ended=ended,
+            person=None if inviter is None else await self._people.person(did_key(inviter)),
+        )
+
+
+def checked_invitation(text: str) -> Invitation:
+    """Read an invitation that the user gave. Raises DomainError."""
+    try:
+        return read_invitation(text)
+    except BadInvitation as error:
+        raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
+
+
+def _unusable(reason: str) -> DomainError:
+    return DomainError(ErrorCode.CONFLICT, reason, "ask for a new one")

@@ -1,0 +1,42 @@
+"""Addresses of this machine for an invitation."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterable
+
+from pkn_protocol.invitations.invitation import Address
+from pkn_protocol.reach.addresses import is_loopback
+from pknd.network.peers.mdns import interface_addresses, interface_addresses_6
+
+_MOST_IPV4 = 3
+_MOST_IPV6 = 2
+_OFTEN_VIRTUAL = ipaddress.ip_network("172.16.0.0/12")
+"""Containers and virtual machines use these addresses, homes seldom."""
+
+
+def own_addresses(listen_host: str | None, port: int) -> tuple[Address, ...]:
+    """List the addresses at which others may reach this machine now."""
+    everywhere = listen_host is None or ipaddress.ip_address(listen_host).is_unspecified
+    if listen_host is not None and not everywhere:
+        return (Address(listen_host, port),)
+    return reachable_addresses([*interface_addresses(), *interface_addresses_6()], port)
+
+
+def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
+    """Choose the addresses at which others may reach this machine, the most useful first.
+
+    Loopback addresses count only if there are no others, and IPv6 addresses of a local network only without
+    IPv4.
+    """
+    found = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
+    others = [ip for ip in found if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
+    usable = others or found
+    ipv4 = sorted((ip for ip in usable if ip.version == 4), key=lambda ip: ip in _OFTEN_VIRTUAL)
+    ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
+    return tuple(Address(str(ip), port) for ip in (*ipv4[:_MOST_IPV4], *ipv6[:_MOST_IPV6]))
+
+
+def is_local(addresses: Iterable[Address]) -> bool:
+    """Tell whether only programs on this machine reach these addresses."""
+    return all(is_loopback(address.host) for address in addresses)

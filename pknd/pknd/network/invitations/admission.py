@@ -1,0 +1,157 @@
+"""The inviter's side: guests prove the secret of an invitation and are admitted, once."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Mapping
+from hmac import compare_digest
+from typing import Protocol
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.invitations.proof import proof_of
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
+
+Spend = Callable[[sqlite3.Connection], None]
+"""Marks the invitation as used. It belongs into the transaction that admits the guest."""
+
+
+@value_class
+class Guest:
+    """Guest who has proved the secret. `name` is claimed by them, `petname` chosen by the inviter; `data` is
+    what their message had for this kind of invitation. `again`: they were admitted before, and the answer may
+    have been lost."""
+
+    peer: PeerAuthenticated
+    name: str
+    petname: str | None
+    data: bytes
+    again: bool
+    invitation: int
+
+
+class Admission(Protocol):
+    """Admission of guests by one kind of invitation."""
+
+    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+        """Admit a guest, and return the data for the reply.
+
+        A guest who comes again gets the same reply. If this raises, the guest is asked to come later.
+        """
+        ...
+
+
+class Unusable(Exception):
+    """Invitation that somebody else used, or the inviter removed, a moment before."""
+
+    def __init__(self, state: m.JoinState = m.JoinState.USED) -> None:
+        super().__init__(state.name)
+        self.state = state
+
+
+class Host:
+    """Answers guests who have an invitation."""
+
+    def __init__(self, env: Environment, people: People, admissions: Mapping[Kind, Admission]) -> None:
+        self._env = env
+        self._people = people
+        self._admissions = admissions
+        self._tasks: set[asyncio.Task[m.Joined]] = set()
+        self._turn = asyncio.Lock()
+        """Two requests at once would both count as the first use of an invitation."""
+
+    async def answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+        """Decide on a guest. A connection that ends meanwhile does not interrupt it.
+
+        A fault here, such as a full disk, is no refusal: the guest comes again.
+        """
+        task = asyncio.ensure_future(self._answer(peer, message))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return await asyncio.shield(task)
+
+    async def _answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+        try:
+            async with self._turn:
+                return await self._decide(peer, message)
+        except DomainError as error:
+            log.event("invitation.failed", LogLevel.WARNING, error=error.line())
+        except Exception as error:
+            log.failure("invitation.fault", error, device=peer.device.hex()[:16])
+        return m.Joined(m.JoinState.NOT_NOW)
+
+    async def _decide(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+        saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message.proof))
+        state = _state(saved, peer.author, self._env.now())
+        if saved is None or state is not m.JoinState.ADMITTED:
+            log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])
+            return m.Joined(state)
+        admit = self._admissions[saved.content.kind]
+        again = saved.person is not None
+        guest = Guest(peer, message.name, saved.petname, message.data, again, saved.number)
+        try:
+            data = await admit(guest, self._spend(saved.number, guest))
+        except Unusable as error:
+            return m.Joined(error.state)
+        if not again:
+            log.event("invitation.used", number=saved.number, device=peer.device.hex()[:16])
+        view = self._people.view
+        return m.Joined(m.JoinState.ADMITTED, view.names.get(view.me, ""), data)
+
+    def _spend(self, number: int, guest: Guest) -> Spend:
+        now = self._env.now()
+
+        def work(db: sqlite3.Connection) -> None:
+            if not note_joined(db, number, guest.peer.author, guest.name, now):
+                raise Unusable
+
+        return work
+
+
+@value_class
+class PersonAdmission:
+    """Admission of another person: the user trusts them from then on."""
+
+    people: People
+
+    async def __call__(self, guest: Guest, spend: Spend) -> bytes:
+        # The user may have changed their mind since the first time.
+        if not guest.again:
+            await trust_by_invitation(self.people, guest.peer.author, guest.petname, spend)
+        return b""
+
+
+async def trust_by_invitation(people: People, author: AuthorId, petname: str | None, along: Spend) -> None:
+    """Trust a person, under the petname if it is free, and do `along` in the same transaction."""
+    try:
+        await people.trust(did_key(author), petname=petname, along=along)
+    except DomainError:
+        if petname is None:
+            raise
+        await people.trust(did_key(author), petname=None, along=along)
+
+
+def _proved(db: sqlite3.Connection, transcript: bytes, proof: bytes) -> SavedInvitation | None:
+    """Find the invitation whose secret the guest has proved."""
+    for saved in saved_invitations(db, own=True):
+        content = saved.content
+        if compare_digest(proof_of(content.kind, content.secret, transcript), proof):
+            return saved
+    return None
+
+
+def _state(saved: SavedInvitation | None, guest: AuthorId, now: int) -> m.JoinState:
+    if saved is None:
+        return m.JoinState.UNKNOWN
+    if saved.person is not None:
+        return m.JoinState.ADMITTED if saved.person == guest else m.JoinState.USED
+    return m.JoinState.EXPIRED if saved.content.expires <= now else m.JoinState.ADMITTED

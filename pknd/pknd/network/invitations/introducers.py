@@ -1,0 +1,77 @@
+"""Introducers in invitations: friends of the inviter through whom a guest gets past two routers."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.invitations.invitation import Address, Invitation
+from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.reach.hashes import handle_proof, invitation_handle
+from pkn_protocol.values import value_class
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.channel.route import Route, Way, contact_of
+from pknd.network.reach.requests import Declined, granted
+from pknd.network.reach.service import Reach
+from pknd.network.reach.sockets import connect, show_ticket
+
+
+@value_class
+class Introducers:
+    """`reached` is told of an introducer that led to the inviter, so that it is dialled again later."""
+
+    network: Network
+    reach: Reach
+    reached: Callable[[Link], Awaitable[None]]
+
+    def available(self) -> Iterator[Address]:
+        """List connected friends whom a guest can dial, helpers first."""
+        for link, told in self.reach.friends.reports():
+            if not (told.trusts and self.reach.friends.trusts(link)):
+                continue
+            if link.outbound and link.route.way is Way.DIALLED and is_public(link.address):
+                yield Address(*link.remote)
+            elif told.listeners and is_public(told.listeners[0][0]):
+                yield Address(*told.listeners[0])
+
+    def public_addresses(self) -> Iterator[Address]:
+        """List the addresses at which a guest needs no introducer."""
+        return (Address(*listener) for listener in self.reach.addresses.open_listeners())
+
+    async def invitations_changed(self) -> None:
+        """Tell the introducers which invitations hold now."""
+        await self.reach.consent_changed()
+
+    async def dial_through(self, address: Address, invitation: Invitation) -> Link:
+        """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""
+        if self.reach.friends.is_off:
+            raise ConnectionError("not asked, because the setting reach is off")
+        link = await dial_through(self.network, address, invitation)
+        if (relay := link.route.relay) is not None and invitation.is_by(link.peer.author):
+            memory, pair = self.reach.memory, (link.peer.author, relay.author)
+            if pair not in memory.inviters:
+                memory.inviters.append(pair)
+            await memory.save()
+            if (friend := self.network.links.get(relay.device)) is not None:
+                await self.reached(friend)
+        return link
+
+
+async def dial_through(network: Network, address: Address, invitation: Invitation) -> Link:
+    """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
+    remote = (address.host, address.port)
+    known = (link for link in network.links.values() if link.remote == remote and not link.is_relayed)
+    friend = next(known, None) or await network.dial(*remote)
+    proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
+    try:
+        ticket = (await granted(friend, m.Relay(proof=proof))).ticket
+    except Declined as declined:
+        if declined.state is not m.ReachState.UNAVAILABLE:
+            raise
+        ticket = None
+    if ticket is None:
+        raise ConnectionError("the inviter is offline, or the invitation is no longer open")
+    listener = (friend.address, address.port) if friend.remote == remote else remote
+    pipe = await show_ticket(await connect(listener), ticket)
+    return await network.dial_over(pipe, Route(Way.RELAYED, relay=contact_of(friend.peer)))

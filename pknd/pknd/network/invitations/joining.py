@@ -1,0 +1,273 @@
+"""The guest's side: invitations of others are tried until the inviter answers."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Protocol
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.control.invitations import Unreached
+from pkn_protocol.invitations.invitation import MINUTE_MS, REMEMBERED_MS, Invitation, Kind
+from pkn_protocol.invitations.proof import proof_of
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.invitations.admission import Spend, trust_by_invitation
+from pknd.network.invitations.introducers import Introducers
+from pknd.network.invitations.reaching import InviterNotReached, connected_inviters, dial_inviter, is_at
+from pknd.network.peers.service import join_address
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import (
+    SavedInvitation,
+    note_ended,
+    note_joined,
+    note_proved,
+    remove_invitation,
+    saved_invitations,
+)
+
+ANSWER_SECONDS = 20.0
+FIRST_PAUSE_SECONDS = 2.0
+MOST_PAUSE_SECONDS = 300.0
+CLOCKS_DIFFER_MS = 10 * MINUTE_MS
+"""The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
+EXPIRED = "this invitation has expired"
+_TOO_OLD = "the pkn there is too old for invitations: update it"
+_REASONS: Mapping[m.JoinState, str] = {
+    m.JoinState.UNKNOWN: "the inviter has removed this invitation",
+    m.JoinState.EXPIRED: EXPIRED,
+    m.JoinState.USED: "somebody else has used this invitation",
+}
+
+
+@value_class
+class Inviter:
+    """Inviter who admitted us. `name` is claimed by them, `petname` chosen by the user; `data` is what the
+    reply had for this kind of invitation."""
+
+    peer: PeerAuthenticated
+    name: str
+    petname: str | None
+    data: bytes
+
+
+class Acceptance(Protocol):
+    """Acceptance of one kind of invitation."""
+
+    async def data(self, peer: PeerAuthenticated) -> bytes:
+        """Return what the inviter needs besides the proof."""
+        ...
+
+    async def accept(self, inviter: Inviter, joined: Spend) -> None:
+        """Do what the invitation is for. `joined` ends the tries, and belongs into the same transaction."""
+        ...
+
+
+@value_class
+class PersonAcceptance:
+    """Acceptance of another person's invitation: the user trusts them from then on."""
+
+    people: People
+
+    async def data(self, peer: PeerAuthenticated) -> bytes:
+        return b""
+
+    async def accept(self, inviter: Inviter, joined: Spend) -> None:
+        await trust_by_invitation(self.people, inviter.peer.author, inviter.petname, joined)
+
+
+@dataclass(slots=True)
+class Attempt:
+    """Tries of one invitation. `due` is in monotonic seconds; `round_over` is set after each try.
+
+    `again`: something changed during the try, so that the next one need not wait. `problems` are those of the
+    last try, `ended` says why there will be no other.
+    """
+
+    saved: SavedInvitation
+    content: Invitation
+    due: float
+    failures: int = 0
+    trying: bool = False
+    again: bool = False
+    problems: tuple[Unreached, ...] = ()
+    ended: str | None = None
+    inviter: AuthorId | None = None
+    round_over: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def hurry(self, now: float) -> None:
+        """Try again as soon as possible."""
+        self.due, self.again = now, True
+
+    @property
+    def is_over(self) -> bool:
+        return self.ended is not None or self.inviter is not None
+
+
+class _GivenUp(Exception):
+    """The user gave the invitation up during a try."""
+
+
+class Joining:
+    """Tries invitations of others as long as the daemon runs. `reached` is told of each connection that led
+    to an inviter."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: People,
+        network: Network,
+        introducers: Introducers,
+        acceptances: Mapping[Kind, Acceptance],
+        *,
+        reached: Callable[[Link], Awaitable[None]],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._network = network
+        self._introducers = introducers
+        self._acceptances = acceptances
+        self._reached = reached
+        self.attempts: dict[int, Attempt] = {}
+        self._wake = asyncio.Event()
+
+    def begin(self, saved: SavedInvitation) -> Attempt:
+        """Try an invitation now, and again until it is over."""
+        attempt = self.attempts.get(saved.number)
+        if attempt is None or attempt.is_over:
+            attempt = self.attempts[saved.number] = Attempt(saved, saved.content, 0)
+        attempt.saved = saved
+        attempt.hurry(self._env.monotonic())
+        if not attempt.trying:
+            attempt.round_over.clear()
+        self._wake.set()
+        return attempt
+
+    async def give_up(self, number: int) -> None:
+        """Forget an invitation, and stop trying it."""
+        await self._env.store.write(lambda db: remove_invitation(db, number))
+        self.attempts.pop(number, None)
+
+    def met(self, link: Link) -> None:
+        """Note a new connection, which may be to an inviter."""
+        for attempt in self.attempts.values():
+            # A try notices its own connection by itself.
+            own = attempt.trying and link.outbound
+            if attempt.content.is_by(link.peer.author) and not own and not attempt.is_over:
+                attempt.hurry(self._env.monotonic())
+                self._wake.set()
+
+    def retry_all(self) -> None:
+        """Try all again, after the network has changed."""
+        for attempt in self.attempts.values():
+            attempt.hurry(self._env.monotonic())
+        self._wake.set()
+
+    async def run(self) -> None:
+        """Try what is due, also what an earlier run left, as long as the daemon runs."""
+        for saved in await self._env.store.read(lambda db: saved_invitations(db, own=False)):
+            if saved.joined is None and saved.ended is None and saved.number not in self.attempts:
+                self.begin(saved)
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                self._wake.clear()
+                now = self._env.monotonic()
+                waiting = [a for a in self.attempts.values() if not (a.trying or a.is_over)]
+                for attempt in waiting:
+                    if attempt.due <= now:
+                        attempt.trying, attempt.again = True, False
+                        tasks.create_task(self._round(attempt))
+                pauses = [attempt.due - now for attempt in waiting if not attempt.trying]
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(min(pauses, default=MOST_PAUSE_SECONDS)):
+                        await self._wake.wait()
+
+    async def _round(self, attempt: Attempt) -> None:
+        try:
+            await self._try(attempt)
+        except _GivenUp:
+            return
+        except InviterNotReached as error:
+            attempt.problems = error.problems
+        except DomainError as error:
+            attempt.problems = (Unreached("", error.line()),)
+        except Exception as error:
+            log.failure("invitation.fault", error, number=attempt.saved.number)
+        finally:
+            pause = min(MOST_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2.0 ** min(attempt.failures, 16))
+            attempt.trying = False
+            attempt.failures += 1
+            attempt.due = self._env.monotonic() + (0 if attempt.again else pause)
+            attempt.round_over.set()
+            self._wake.set()
+
+    async def _try(self, attempt: Attempt) -> None:
+        saved, content, now = attempt.saved, attempt.content, self._env.now()
+        if now > content.expires + (REMEMBERED_MS if saved.proved else CLOCKS_DIFFER_MS):
+            await self._end(attempt, EXPIRED)
+            return
+        link, reply = await self._answer(attempt)
+        if reply.state is not m.JoinState.ADMITTED:
+            await self._end(attempt, _REASONS[reply.state])
+            return
+        inviter = link.peer.author
+
+        def joined(db: sqlite3.Connection) -> None:
+            note_joined(db, saved.number, inviter, reply.name, now)
+
+        found = Inviter(link.peer, reply.name, saved.petname, reply.data)
+        await self._acceptances[content.kind].accept(found, joined)
+        attempt.problems, attempt.inviter = (), inviter
+        log.event("invitation.accepted", number=saved.number, device=link.peer.device.hex()[:16])
+
+    async def _answer(self, attempt: Attempt) -> tuple[Link, m.Joined]:
+        """Ask the inviter's connected machines, and then the one that made the invitation."""
+        for link in connected_inviters(self._network, attempt.content):
+            made_it = is_at(link, attempt.content)
+            try:
+                reply = await self._ask(attempt, link)
+            except InviterNotReached:
+                if made_it:
+                    raise
+                continue
+            if made_it or reply.state is not m.JoinState.UNKNOWN:
+                return link, reply
+        link = await dial_inviter(self._network, self._introducers.dial_through, attempt.content)
+        await self._reached(link)
+        return link, await self._ask(attempt, link)
+
+    async def _ask(self, attempt: Attempt, link: Link) -> m.Joined:
+        content, number, view = attempt.content, attempt.saved.number, self._people.view
+        if self.attempts.get(number) is not attempt:
+            raise _GivenUp
+        data = await self._acceptances[content.kind].data(link.peer)
+        # From now on the inviter may have admitted us, even if no answer comes.
+        await self._env.store.write(lambda db: note_proved(db, number))
+        attempt.saved = replace(attempt.saved, proved=True)
+        proof = proof_of(content.kind, content.secret, link.peer.transcript)
+        request = m.Join(proof, view.names.get(view.me, ""), data)
+        try:
+            reply = await link.request(request, timeout_s=ANSWER_SECONDS)
+        except (LinkClosed, TimeoutError):
+            problem = "the connection ended too early"
+        else:
+            if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
+                return reply
+            old = not isinstance(reply, m.Joined)
+            problem = _TOO_OLD if old else "pknd there has a fault, which its log shows"
+        raise InviterNotReached((Unreached(join_address(*link.remote), problem),))
+
+    async def _end(self, attempt: Attempt, reason: str) -> None:
+        await self._env.store.write(lambda db: note_ended(db, attempt.saved.number, reason))
+        attempt.problems, attempt.ended = (), reason
+        log.event("invitation.ended", number=attempt.saved.number, reason=reason)

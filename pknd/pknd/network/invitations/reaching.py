@@ -1,0 +1,96 @@
+"""Ways to an inviter: their connected machines, and the addresses of the invitation."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.control.invitations import Unreached
+from pkn_protocol.invitations.invitation import Address, Invitation
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.peers.service import join_address
+
+DIAL_SECONDS = 8.0
+"""For one address, from the first packet to the authenticated peer."""
+STAGGER_SECONDS = 0.3
+"""Between the first dials to two addresses: enough for one that works on the local network."""
+_WORDS = {
+    "connection refused": "connection refused: pknd does not run there, or uses another port",
+    "no answer": "no answer: the machine is off, or a firewall blocks the port",
+}
+
+
+class InviterNotReached(Exception):
+    """No address led to the inviter."""
+
+    def __init__(self, problems: tuple[Unreached, ...]) -> None:
+        super().__init__("the inviter was not reached")
+        self.problems = problems
+
+
+def connected_inviters(network: Network, invitation: Invitation) -> list[Link]:
+    """List the connections to machines of the inviter. Only one of them made the invitation."""
+    return [link for link in network.links.values() if invitation.is_by(link.peer.author)]
+
+
+def is_at(link: Link, invitation: Invitation) -> bool:
+    """Tell whether a connected machine listens at an address of the invitation."""
+    port = link.remote[1] if link.outbound else link.peer.port
+    return any(Address(host, port) in invitation.addresses for host in (link.remote[0], link.address))
+
+
+async def dial_inviter(
+    network: Network, through: Callable[[Address, Invitation], Awaitable[Link]], invitation: Invitation
+) -> Link:
+    """Connect to the inviter at the addresses of the invitation, or else through its introducers.
+
+    Raises:
+        InviterNotReached: with the problem at each address.
+    """
+    ways: dict[str, Callable[[], Awaitable[Link]]] = {
+        join_address(one.host, one.port): partial(network.dial, one.host, one.port)
+        for one in invitation.addresses
+    }
+    for one in invitation.introducers:
+        name = f"the inviter's friend at {join_address(one.host, one.port)}"
+        ways[name] = partial(through, one, invitation)
+    dials = [
+        asyncio.create_task(_dial(name, way, invitation, STAGGER_SECONDS * place))
+        for place, (name, way) in enumerate(ways.items())
+    ]
+    problems: dict[str, str] = {}
+    try:
+        for finished in asyncio.as_completed(dials):
+            found = await finished
+            if not isinstance(found, Unreached):
+                return found
+            problems[found.address] = found.problem
+    finally:
+        for dial in dials:
+            dial.cancel()
+        await asyncio.gather(*dials, return_exceptions=True)
+    raise InviterNotReached(tuple(Unreached(address, problems[address]) for address in ways))
+
+
+async def _dial(
+    name: str, way: Callable[[], Awaitable[Link]], invitation: Invitation, delay: float
+) -> Link | Unreached:
+    await asyncio.sleep(delay)
+    try:
+        async with asyncio.timeout(DIAL_SECONDS):
+            link = await way()
+    except ChannelError as error:
+        own = error.code is CloseCode.SELF
+        problem = "this machine itself answers: you may be on another network" if own else error.reason
+    except TimeoutError:
+        problem = _WORDS["no answer"]
+    except OSError as error:
+        problem = _WORDS.get(str(error), str(error))
+    else:
+        if invitation.is_by(link.peer.author):
+            return link
+        problem = "the pkn of another person answers: you may be on another network"
+    return Unreached(name, problem)

@@ -1,0 +1,157 @@
+"""Invitations made here: make, list and remove them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+
+from pkn_protocol.control import invitations as shapes
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.invitations.invitation import (
+    MINUTE_MS,
+    REMEMBERED_MS,
+    SECRET_BYTES,
+    Address,
+    Invitation,
+    Kind,
+    fitting_addresses,
+    fitting_introducers,
+    hash_key,
+)
+from pkn_protocol.invitations.text import write_invitation
+from pkn_protocol.records.ids import did_key
+from pknd.base.errors import DomainError
+from pknd.network.invitations.addresses import is_local
+from pknd.network.invitations.introducers import Introducers
+from pknd.network.peers.service import join_address, parse_address
+from pknd.social.people.petnames import checked_petname
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import (
+    SavedInvitation,
+    find_invitation,
+    forget_old_invitations,
+    remove_invitation,
+    save_invitation,
+    saved_invitations,
+)
+
+DEFAULT_MINUTES = 7 * 24 * 60
+MOST_MINUTES = 366 * 24 * 60
+MOST_SAVED = 256
+"""Invitations, used and expired ones included. Each guest's proof is compared with all."""
+
+
+class InvitationDesk:
+    """Invitations of this person. `addresses` gives those at which others may reach this machine."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        addresses: Callable[[], tuple[Address, ...]],
+        introducers: Introducers,
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._addresses = addresses
+        self._introducers = introducers
+
+    async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
+        """Make an invitation.
+
+        Raises:
+            DomainError: it would last too long, a name or address is none, or there are too many.
+        """
+        minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
+        if not 1 <= minutes <= MOST_MINUTES:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
+            )
+        petname, now = checked_petname(request.petname), self._env.now()
+        given = tuple(Address(*parse_address(address)) for address in request.addresses)
+        # The local network comes first. Its further addresses give way to those for the internet.
+        own = self._addresses()
+        first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()))
+        introducers = fitting_introducers(self._introducers.available(), first)
+        content = Invitation(
+            kind,
+            hash_key(self._env.keys.author),
+            self._env.random_bytes(SECRET_BYTES),
+            (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
+            fitting_addresses((*first, *own), introducers),
+            introducers,
+        )
+        if missing := [address for address in given if address not in content.addresses]:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"there is no room for {join_address(missing[0].host, missing[0].port)} in an invitation",
+                "give fewer or shorter addresses",
+            )
+
+        def work(db: sqlite3.Connection) -> SavedInvitation:
+            forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
+            if len(saved_invitations(db, own=True)) >= MOST_SAVED:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"you already have {MOST_SAVED} invitations, the maximum",
+                    Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
+                )
+            return save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
+
+        return await self._change(work)
+
+    async def invitations(self) -> shapes.Invitations:
+        """List the invitations, used and expired ones for a month."""
+        saved = await self._env.store.read(lambda db: saved_invitations(db, own=True))
+        return shapes.Invitations(tuple(map(self._shape, saved)))
+
+    async def remove(self, number: int) -> shapes.Invitation:
+        """Remove an invitation, so that it admits nobody any more.
+
+        Raises:
+            DomainError: there is none of this number.
+        """
+
+        def work(db: sqlite3.Connection) -> SavedInvitation:
+            found = find_invitation(db, number)
+            if found is None or not found.own:
+                raise DomainError(
+                    ErrorCode.NO_SUCH_INVITATION,
+                    f"there is no invitation {number}",
+                    NextStep(Step.LIST_INVITATIONS),
+                )
+            remove_invitation(db, number)
+            return found
+
+        return await self._change(work)
+
+    async def _change(self, work: Callable[[sqlite3.Connection], SavedInvitation]) -> shapes.Invitation:
+        saved = await self._env.store.write(work)
+        if saved.content.introducers:
+            await self._introducers.invitations_changed()
+        return self._shape(saved)
+
+    def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
+        content, guest = saved.content, saved.person
+        state = shapes.InvitationState.OPEN
+        if guest is not None:
+            state = shapes.InvitationState.USED
+        elif content.expires <= self._env.now():
+            state = shapes.InvitationState.EXPIRED
+        return shapes.Invitation(
+            number=saved.number,
+            invitation=saved.text,
+            kind=content.kind.name.lower(),
+            made=saved.made,
+            expires=content.expires,
+            state=state,
+            addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
+            local=is_local(content.addresses) and not content.introducers,
+            petname=saved.petname if guest is None else self._people.view.petname(guest),
+            person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
+            name=saved.name,
+            used=saved.joined,
+            introducers=tuple(join_address(one.host, one.port) for one in content.introducers),
+        )

@@ -1,0 +1,92 @@
+"""Devices that were met, in this run or before, and their worth as neighbours."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+
+from pkn_protocol.control.people import Trust
+from pkn_protocol.gossip.neighbourhood import NeighbourCandidate
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pknd.network.channel.network import Network
+from pknd.network.peers.dial_plan import Key
+from pknd.network.sync.service import Sync
+from pknd.social.people.service import People
+from pknd.storage.store.social.peers import MOST_PEERS
+
+MOST_HELD_BY = 256
+"""Devices for which the authors of their records are remembered."""
+
+
+class KnownDevices:
+    """Bounded list of devices with their authors.
+
+    When it is full, the device that was met longest ago goes. Those that `is_kept` go last, so a stranger
+    with ever new keys pushes out only strangers.
+    """
+
+    def __init__(self, most: int, is_kept: Callable[[DeviceId, AuthorId | None], bool]) -> None:
+        self._most = most
+        self._is_kept = is_kept
+        self._authors: dict[DeviceId, AuthorId | None] = {}
+        """The device that was met last comes last."""
+
+    def __iter__(self) -> Iterator[DeviceId]:
+        return iter(self._authors)
+
+    def __len__(self) -> int:
+        return len(self._authors)
+
+    def author(self, device: DeviceId) -> AuthorId | None:
+        return self._authors.get(device)
+
+    def met(self, device: DeviceId, author: AuthorId | None) -> None:
+        self._authors.pop(device, None)
+        if len(self._authors) >= self._most:
+            oldest = next(iter(self._authors))
+            others = (one for one, whose in self._authors.items() if not self._is_kept(one, whose))
+            del self._authors[next(others, oldest)]
+        self._authors[device] = author
+
+
+class NeighbourCandidates:
+    """Facts about known devices, by which the dialer chooses neighbours."""
+
+    def __init__(self, people: People, sync: Sync, network: Network) -> None:
+        self._people = people
+        self._sync = sync
+        self._network = network
+        self._devices = KnownDevices(MOST_PEERS, self._is_kept)
+        self._held_by: dict[DeviceId, frozenset[AuthorId]] = {}
+        """Authors whose records a device keeps, as far as it was a neighbour."""
+
+    def devices(self) -> list[DeviceId]:
+        return list(self._devices)
+
+    def met(self, device: DeviceId, author: AuthorId | None) -> None:
+        self._devices.met(device, author)
+
+    def describe(self, device: DeviceId) -> NeighbourCandidate[Key]:
+        """Describe a device to the dialer. It has at least its own author's records."""
+        author, view = self._devices.author(device), self._people.view
+        if author is None:
+            return NeighbourCandidate(device)
+        return NeighbourCandidate(
+            device,
+            trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
+            near=author in view.neighbours,
+            holds=self._held_by.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset()),
+        )
+
+    async def learn(self) -> None:
+        """Remember whose records the present neighbours keep, for the next choice."""
+        for device in self._sync.peers():
+            held = self._sync.held_by(device)
+            if held:
+                self._held_by[device] = held
+            await asyncio.sleep(0)
+        while len(self._held_by) > MOST_HELD_BY:
+            del self._held_by[next(iter(self._held_by))]
+
+    def _is_kept(self, device: DeviceId, author: AuthorId | None) -> bool:
+        return self._network.is_connected(device) or author in self._people.view.neighbours

@@ -1,0 +1,305 @@
+"""Peers for the control API, and what the store remembers of them."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import sqlite3
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.people import Announcement, ConnectRequest, Found, Peer, Peers, PeerState, Trust
+from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.status import Fetching
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
+from pkn_protocol.sync.facts import Progress
+from pknd.base.errors import DomainError
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.channel.route import Way
+from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
+from pknd.network.sync.service import Sync
+from pknd.social.people.service import People
+from pknd.social.trust.view import PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import DEFAULT_PORT
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import items_by_author
+from pknd.storage.store.social.device_names import device_names
+from pknd.storage.store.social.peers import PeerRow, left, met, peers
+from pknd.storage.store.social.people import devices_of
+
+_LEAST_CHARS = 8
+CONNECT_SECONDS = 10.0
+
+
+class PeerDirectory:
+    """Directory of connected and remembered devices."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: People,
+        sync: Sync,
+        network: Network,
+        dialer: Dialer,
+        discovery: LocalDiscovery,
+        *,
+        reachability: Callable[[], Reachability],
+        meeting_problem: Callable[[DeviceId], str | None],
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._people = people
+        self._sync = sync
+        self._network = network
+        self._dialer = dialer
+        self._discovery = discovery
+        self.reachability = reachability
+        self._meeting_problem = meeting_problem
+
+    def listening(self) -> tuple[str, ...]:
+        """List the addresses at which others can dial this device."""
+        host = self._config.config.listen.host
+        hosts = interface_addresses() if host is None else [host]
+        return tuple(join_address(one, self._network.port) for one in hosts)
+
+    async def peers(self) -> Peers:
+        found = await self._read()
+        hint = "" if found else self._hint()
+        return Peers(found, self.listening(), self._discovery.announcement, hint, self.reachability())
+
+    async def peer(self, ref: str) -> Peer:
+        everybody = await self._read()
+        text = ref.lower()
+        if len(text) < _LEAST_CHARS or any(c not in "0123456789abcdef" for c in text):
+            raise DomainError(
+                ErrorCode.BAD_REFERENCE,
+                f"{ref!r} is not a device's reference",
+                Notice(f"type {_LEAST_CHARS} or more characters of it", NextStep(Step.LIST_PEERS)),
+            )
+        matching = [peer for peer in everybody if peer.device.startswith(text)]
+        if not matching:
+            raise DomainError(ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS))
+        if len(matching) > 1:
+            candidates = tuple(Candidate(peer.device[:16], peer.name or "") for peer in matching[:10])
+            raise DomainError(
+                ErrorCode.AMBIGUOUS, f"{ref!r} matches several devices", "type more of it", candidates
+            )
+        return matching[0]
+
+    async def connect(self, request: ConnectRequest) -> Peer:
+        host, port = parse_address(request.address)
+        device, author = await self._expected(request.id)
+        try:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                link = await self._network.dial(host, port, expected=device, person=author)
+        except ChannelError as error:
+            code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
+            hint = (
+                ""
+                if error.code is not CloseCode.SELF
+                else Notice("a copy of your home needs a key of its own", NextStep(Step.JOIN_DEVICE))
+            )
+            raise DomainError(code, f"{request.address}: {error.reason}", hint) from error
+        except (OSError, TimeoutError) as error:
+            raise DomainError(
+                ErrorCode.UNREACHABLE,
+                f"there is no answer from {host}:{port}",
+                "check the address, that pknd runs there, and that its firewall allows this port",
+            ) from error
+        await self.reached(link, (host, port))
+        return await self.peer(link.peer.device.hex())
+
+    async def reached(self, link: Link, address: tuple[str, int] | None = None) -> None:
+        """Remember a device that answered at an address from the user.
+
+        The connection that stays may be one that the device opened. Then only `address` names the place.
+        """
+        if address is not None or (link.outbound and link.route.way is Way.DIALLED):
+            self._dialer.found_by[link.peer.device] = "manual"
+            self._dialer.remember(link.peer.device, (address or link.remote,), "manual")
+        await self.remember(link)
+
+    async def recall(self, candidates: NeighbourCandidates) -> None:
+        """Dial the devices of earlier runs again."""
+        rows = await self._env.store.read(peers)
+        for row in reversed(rows):  # the devices met last come first
+            candidates.met(row.device, row.author)
+        for row in rows:
+            self._dialer.remember(row.device, map(parse_address, row.addresses), row.found)
+
+    async def remember(self, link: Link) -> None:
+        """Remember an authenticated connection."""
+        port = link.remote[1] if link.outbound else link.peer.port
+        listener = (link.remote[0], port) if port and link.route.way is Way.DIALLED else None
+        address = None if listener is None else join_address(*listener)
+        introduced = link.is_relayed or link.route.contact is not None
+        found = (
+            self._dialer.origin(link.peer.device) or (Found.INTRODUCED if introduced else Found.INBOUND).value
+        )
+        peer, now = link.peer, self._env.now()
+
+        def work(db: sqlite3.Connection) -> None:
+            met(db, peer.device, peer.author, address=address, found=found, version=peer.agent, now=now)
+
+        await self._env.store.write(work)
+        if listener is not None and (introduced or not link.outbound):
+            # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
+            self._dialer.remember(peer.device, (listener,), found)
+
+    async def note_end(self, link: Link) -> None:
+        """Note the end of a connection."""
+        now = self._env.now()
+
+        def work(db: sqlite3.Connection) -> None:
+            left(
+                db,
+                link.peer.device,
+                now=now,
+                rtt_ms=link.rtt_ms,
+                bytes_in=link.bytes_in,
+                bytes_out=link.bytes_out,
+            )
+
+        await self._env.store.write(work)
+
+    async def _expected(self, given: str | None) -> tuple[DeviceId | None, AuthorId | None]:
+        if given is None:
+            return None, None
+        if given.startswith(("did:key:", "z")):
+            try:
+                author = parse_did_key("did:key:" + given.removeprefix("did:key:"))
+            except BadId as error:
+                raise DomainError(ErrorCode.BAD_REFERENCE, str(error)) from error
+            known = await self._env.store.read(lambda db: devices_of(db, author))
+            return (known[0] if len(known) == 1 else None), author
+        try:
+            device = bytes.fromhex(given)
+        except ValueError:
+            device = b""
+        if len(device) != 32:
+            raise DomainError(
+                ErrorCode.BAD_REFERENCE,
+                f"{given!r} is neither a device nor a did:key",
+                NextStep(Step.SHOW_IDENTITY),
+            )
+        return DeviceId(device), None
+
+    async def _read(self) -> tuple[Peer, ...]:
+        view, progress = self._people.view, self._sync.progress_by_device()
+        return await self._env.store.read(lambda db: self._all(db, view, progress))
+
+    def _all(
+        self, db: sqlite3.Connection, view: PeopleView, progress: Mapping[DeviceId, Progress]
+    ) -> tuple[Peer, ...]:
+        counts = items_by_author(db)
+        rows = {row.device: row for row in peers(db)}
+        links = self._network.links
+        names = device_names(db)
+        found = []
+        for device in {**rows, **links}:
+            link, row = links.get(device), rows.get(device)
+            author = link.peer.author if link is not None else row.author if row is not None else None
+            peer = self._shape(device, author, link, row, view, counts)
+            if author == view.me:
+                peer = replace(peer, petname=names.get(device))
+            found.append(replace(peer, fetching=fetching_of(progress.get(device, Progress()))))
+        return tuple(
+            sorted(found, key=lambda p: (p.state is not PeerState.ONLINE, p.distance or 9, p.device))
+        )
+
+    def _shape(
+        self,
+        device: DeviceId,
+        author: AuthorId | None,
+        link: Link | None,
+        row: PeerRow | None,
+        view: PeopleView,
+        counts: dict[AuthorId, int],
+    ) -> Peer:
+        trust = Trust.NONE if author is None else view.trust(author)
+        addresses = row.addresses if row is not None else ()
+        if link is not None and not link.is_relayed and not addresses:
+            addresses = (join_address(*link.remote),)
+        found = self._dialer.origin(device) or (row.found if row is not None else Found.INBOUND.value)
+        relay = None if link is None else link.route.relay
+        return Peer(
+            device=device.hex(),
+            author=None if author is None else did_key(author),
+            name=None if author is None else view.names.get(author),
+            petname=None if author is None else view.petname(author),
+            trust=trust,
+            distance=None if author is None else view.distances.get(author),
+            state=PeerState.ONLINE if link is not None else PeerState.OFFLINE,
+            found=Found(found),
+            addresses=addresses,
+            last_seen=self._env.now() if link is not None else row.last_seen if row is not None else None,
+            rtt_ms=link.rtt_ms if link is not None else row.rtt_ms if row is not None else None,
+            version=link.peer.agent if link is not None else row.version if row is not None else None,
+            items=0 if author is None else counts.get(author, 0),
+            bytes_in=link.bytes_in if link is not None else 0,
+            bytes_out=link.bytes_out if link is not None else 0,
+            problem=None
+            if link is not None
+            else self._meeting_problem(device) or self._dialer.problem(device),
+            way=None if link is None else "relayed" if link.is_relayed else "direct",
+            through=None if relay is None else view.name(relay.author)[0],
+        )
+
+    def _hint(self) -> str:
+        listen, announcement = self.listening(), self._discovery.announcement
+        port = listen[0].rpartition(":")[2] if listen else str(DEFAULT_PORT)
+        if announcement is Announcement.OFF:
+            if listen and all(is_loopback(parse_address(one)[0]) for one in listen):
+                change = NextStep(Step.CHANGE_SETTING, {"setting": "listen", "value": "ADDRESS:PORT"})
+                return Notice("mDNS is off, and only programs on this machine can connect", change)
+            return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
+        connect = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
+        if announcement is Announcement.SEEN:
+            return Notice("no other device was found on this network yet", connect)
+        return Notice("this network may block multicast", connect)
+
+
+def fetching_of(progress: Progress) -> Fetching | None:
+    """Return how many missing records have come; None if none is missing."""
+    return Fetching(progress.come, progress.known) if progress.known else None
+
+
+def parse_address(text: str) -> tuple[str, int]:
+    """Parse host and port of HOST[:PORT] or [IPv6][:PORT].
+
+    Raises:
+        DomainError: it is neither.
+    """
+    host, port = text.strip(), str(DEFAULT_PORT)
+    if host.startswith("["):
+        host, _, rest = host[1:].partition("]")
+        port = rest.removeprefix(":") or port
+    elif host.count(":") == 1:
+        host, _, port = host.partition(":")
+    if ":" in host and not _is_ipv6(host):
+        host = ""
+    if not host or not (port.isascii() and port.isdigit() and 0 < int(port) < 65_536):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, f"{text!r} is not an address", f"write it as 192.0.2.7:{DEFAULT_PORT}"
+        )
+    return host, int(port)
+
+
+def _is_ipv6(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).version == 6
+    except ValueError:
+        return False
+
+
+def join_address(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -1,0 +1,129 @@
+"""Keeper of the daemon's open port on the home router."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import importlib
+from collections.abc import AsyncIterator, Callable
+from ipaddress import ip_address
+
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
+from pknd.network.port_mapping.router import Lease, MappingClient, NoAnswer, Refused, Route, default_route
+from pknd.storage.config.file import ConfigFile
+
+AGAIN_SECONDS = 600.0
+"""Between two requests, whatever the answer was. A router that restarts forgets its leases."""
+_LEAST_SECONDS = 30.0
+_CLOSE_SECONDS = 1.0
+"""The daemon's end waits no longer for the router."""
+
+SILENT = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
+REFUSED = "the router refused to open a port"
+SECOND_ROUTER = "the router is behind another router, perhaps your provider's"
+
+
+class PortMapper:
+    """Opens the port that `port` gives, renews it, and closes it in the end.
+
+    `problem` says why no port is open. It is None also where none is needed or wanted.
+    """
+
+    def __init__(
+        self, config: ConfigFile, port: Callable[[], int], random_bytes: Callable[[int], bytes]
+    ) -> None:
+        self.problem: str | None = None
+        self.on_change: Callable[[], None] = lambda: None
+        self._config = config
+        self._port = port
+        self._nonce = random_bytes(NONCE_BYTES)
+        self._route: Route | None = None
+        self._open: tuple[MappingClient, Lease] | None = None
+        self._wake = asyncio.Event()
+
+    @property
+    def external(self) -> tuple[str, int] | None:
+        """The address at which the internet reaches this daemon."""
+        return None if self._open is None else (self._open[1].host, self._open[1].port)
+
+    @property
+    def method(self) -> str | None:
+        return None if self._open is None else self._open[0].name
+
+    def look_again(self) -> None:
+        """The network or the settings have changed."""
+        self._wake.set()
+
+    async def run(self) -> None:
+        try:
+            while True:
+                self._wake.clear()
+                before = self.external, self.problem
+                await self._keep_open()
+                if (self.external, self.problem) != before:
+                    address = "{}:{}".format(*self.external) if self.external else "closed"
+                    log.event("network.port", address=address, method=self.method, problem=self.problem)
+                    self.on_change()
+                due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS)):
+                        await self._wake.wait()
+        finally:
+            await self._close()
+
+    async def _keep_open(self) -> None:
+        route = await self._wanted_route()
+        if route != self._route:
+            await self._close()
+            self._route, self.problem = route, None
+        if route is None:
+            return
+        problem = SILENT
+        wished = self._port() if self._open is None else self._open[1].port
+        async for client in self._clients(route):
+            try:
+                lease = await client.open(wished)
+            except (NoAnswer, Refused) as error:
+                log.event("network.port_not_opened", LogLevel.DEBUG, method=client.name, error=repr(error))
+                problem = REFUSED if isinstance(error, Refused) else problem
+                continue
+            if not lease.port or not lease.seconds:
+                problem = REFUSED
+                continue
+            self._open, self.problem = (client, lease), None
+            if not ip_address(lease.host).is_global:
+                await self._close()
+                self.problem = SECOND_ROUTER
+            return
+        self._open, self.problem = None, problem
+
+    async def _wanted_route(self) -> Route | None:
+        """Find the route whose router is to be asked, if any is."""
+        settings = self._config.config
+        host = None if settings.listen.host is None else ip_address(settings.listen.host)
+        if not settings.open_port or settings.reach != "direct" or (host is not None and host.is_loopback):
+            return None
+        route = await asyncio.to_thread(default_route)
+        if route is None or ip_address(route.local).is_global:
+            return None
+        return route if host is None or host.is_unspecified or str(host) == route.local else None
+
+    async def _clients(self, route: Route) -> AsyncIterator[MappingClient]:
+        if self._open is not None:
+            yield self._open[0]
+        yield Pcp(route, self._port(), self._nonce)
+        yield NatPmp(route, self._port())
+        # The library is slow to load, and many daemons never need it.
+        await asyncio.to_thread(importlib.import_module, "pknd.network.port_mapping.upnp")
+        from pknd.network.port_mapping.upnp import Upnp
+
+        yield Upnp(route, self._port())
+
+    async def _close(self) -> None:
+        if self._open is not None:
+            (client, lease), self._open = self._open, None
+            with contextlib.suppress(NoAnswer, Refused, TimeoutError):
+                async with asyncio.timeout(_CLOSE_SECONDS):
+                    await client.close(lease)

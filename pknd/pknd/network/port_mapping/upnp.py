@@ -1,0 +1,152 @@
+"""Client for UPnP internet gateway devices. It speaks to the router's address alone."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from ipaddress import IPv4Address
+
+import aiohttp
+from async_upnp_client.client import UpnpRequester, UpnpService
+from async_upnp_client.client_factory import UpnpFactory
+from async_upnp_client.const import HttpRequest, HttpResponse
+from async_upnp_client.exceptions import UpnpActionError, UpnpError
+from async_upnp_client.search import SsdpSearchListener
+from async_upnp_client.utils import CaseInsensitiveDict
+from yarl import URL
+
+from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, Refused, Route
+
+_GATEWAY = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
+"""Devices of version 2 answer to this as well."""
+_SEARCHES, _SEARCH_SECONDS = 3, 1
+_SECONDS = 20.0
+"""For all requests together. Small routers take a second for each of their descriptions."""
+_MOST_BYTES = 256 * 1024
+"""A description has some 20 KiB."""
+_PORT_TAKEN, _ONLY_PERMANENT = 718, 725
+_MOST_TRIES = 8
+"""Other machines of the household may have the same port, and then the next ones."""
+
+
+class Upnp:
+    """UPnP client for one local port."""
+
+    name = "UPnP"
+
+    def __init__(self, route: Route, port: int) -> None:
+        self._route = route
+        self._port = port
+        self._service: UpnpService | None = None
+
+    async def open(self, wished_port: int) -> Lease:
+        async with _explained():
+            # Routers choose another port for their description at each start, so it is looked for each time.
+            service, host = await self._connection()
+            self._service = service
+            return Lease(host, await self._add(service, wished_port), LEASE_SECONDS)
+
+    async def close(self, lease: Lease) -> None:
+        if self._service is not None:
+            async with _explained():
+                await self._service.async_call_action("DeletePortMapping", **_entry(lease.port))
+
+    async def _add(self, service: UpnpService, port: int) -> int:
+        seconds = LEASE_SECONDS
+        for _ in range(_MOST_TRIES):
+            try:
+                await service.async_call_action(
+                    "AddPortMapping",
+                    **_entry(port),
+                    NewInternalPort=self._port,
+                    NewInternalClient=self._route.local,
+                    NewEnabled=True,
+                    NewPortMappingDescription="pkn",
+                    NewLeaseDuration=seconds,
+                )
+                return port
+            except UpnpActionError as error:
+                if error.error_code == _PORT_TAKEN:
+                    port += 1
+                elif error.error_code == _ONLY_PERMANENT:
+                    seconds = 0
+                else:
+                    raise
+        raise Refused("no port is free")
+
+    async def _connection(self) -> tuple[UpnpService, str]:
+        """Find the connection that is up, with its outer address. Routers list unused ones too."""
+        factory = UpnpFactory(RouterRequester(self._route.router), non_strict=True)
+        device = await factory.async_create_device(await self._location())
+        for service in device.all_services:
+            if service.has_action("AddPortMapping") and service.has_action("GetExternalIPAddress"):
+                with contextlib.suppress(UpnpActionError, ValueError):
+                    reply = await service.async_call_action("GetExternalIPAddress")
+                    host = IPv4Address(reply.get("NewExternalIPAddress"))
+                    if not host.is_unspecified:
+                        return service, str(host)
+        raise Refused("it names no outer address")
+
+    async def _location(self) -> str:
+        found: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+
+        def heard(headers: CaseInsensitiveDict) -> None:
+            # Any machine of the network can answer a search.
+            if headers.get("_host") == self._route.router and "location" in headers and not found.done():
+                found.set_result(headers["location"])
+
+        listener = SsdpSearchListener(
+            callback=heard, source=(self._route.local, 0), timeout=_SEARCH_SECONDS, search_target=_GATEWAY
+        )
+        try:
+            await listener.async_start()
+            for _ in range(_SEARCHES):
+                listener.async_search()
+                await asyncio.wait((found,), timeout=_SEARCH_SECONDS)
+                if found.done():
+                    return found.result()
+        finally:
+            listener.async_stop()
+        raise NoAnswer
+
+
+class RouterRequester(UpnpRequester):
+    """HTTP for the library. Its own would follow any address in a description, and read any length."""
+
+    def __init__(self, router: str) -> None:
+        self._router = router
+
+    async def async_http_request(self, http_request: HttpRequest) -> HttpResponse:
+        url = URL(http_request.url)
+        if url.scheme != "http" or url.host != self._router:
+            raise NoAnswer("it names another machine")
+        async with aiohttp.request(
+            http_request.method,
+            url,
+            headers={**http_request.headers, "Accept-Encoding": "identity"},
+            data=http_request.body,
+            allow_redirects=False,
+            auto_decompress=False,
+        ) as response:
+            body = bytearray()
+            async for piece in response.content.iter_any():
+                body += piece
+                if len(body) > _MOST_BYTES:
+                    raise NoAnswer("its answer is too long")
+            return HttpResponse(response.status, response.headers, body.decode("utf-8", "replace"))
+
+
+def _entry(port: int) -> dict[str, object]:
+    return {"NewRemoteHost": "", "NewExternalPort": port, "NewProtocol": "TCP"}
+
+
+@contextlib.asynccontextmanager
+async def _explained() -> AsyncIterator[None]:
+    try:
+        async with asyncio.timeout(_SECONDS):
+            yield
+    except UpnpActionError as error:
+        raise Refused(f"error {error.error_code}") from error
+    except (UpnpError, aiohttp.ClientError, OSError, ValueError, KeyError) as error:
+        raise NoAnswer(type(error).__name__) from error

@@ -1,0 +1,118 @@
+"""The user's consent: whom this machine wants to meet, through whom, and what those have reported."""
+
+from __future__ import annotations
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.people import Trust
+from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.reach.hashes import invitation_handle, sought_hash
+from pkn_protocol.records.ids import AuthorId
+from pknd.network.channel.link import Link
+from pknd.network.reach.memory import Memory
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import saved_invitations
+
+_USED_MS = 24 * 3_600_000
+"""A used invitation stays registered for so long, since its guest may have missed the answer."""
+
+
+class Friends:
+    """People to meet, and connected friends who can introduce them."""
+
+    def __init__(self, env: Environment, config: ConfigFile, people: CurrentView, memory: Memory) -> None:
+        self._listens_locally = is_loopback(config.config.listen.host or "")
+        self._env = env
+        self._config = config
+        self._people = people
+        self._memory = memory
+        self._handles: dict[bytes, int] = {}
+        """Invitations with introducers, and until when (ms) each admits a guest."""
+        self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
+        self._reports: dict[Link, m.Present] = {}
+
+    @property
+    def goes_direct(self) -> bool:
+        """Whether this machine tells and tries addresses. One that listens on loopback wants no callers."""
+        return self._config.config.reach == "direct" and not self._listens_locally
+
+    @property
+    def is_off(self) -> bool:
+        return self._config.config.reach == "off"
+
+    @property
+    def takes_part(self) -> bool:
+        return self.goes_direct or self._config.config.reach == "relayed"
+
+    async def read_invitations(self) -> None:
+        """Find the invitations that introducers have to know, and the guests who came by them."""
+        handles = {}
+        for saved in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
+            if (content := saved.content).introducers:
+                until = content.expires if saved.joined is None else saved.joined + _USED_MS
+                handles[invitation_handle(content.secret)] = until
+                if saved.person is not None and saved.person not in self._memory.guests:
+                    self._memory.guests.append(saved.person)
+        self._handles = handles
+
+    def trusts(self, link: Link) -> bool:
+        return self._people.view.trust(link.peer.author) in (Trust.SELF, Trust.TRUSTED)
+
+    def wanted(self) -> frozenset[AuthorId]:
+        """Return the people to meet: the user, trusted people, and those in a circle with the user."""
+        if not self.takes_part:
+            return frozenset()
+        view = self._people.view
+        if self._wanted[0] is not view:
+            people = view.trusted.union({view.me}, *(one.people for one in view.circles.values()))
+            self._wanted = view, people - view.blocked
+        return self._wanted[1]
+
+    def wanted_through(self, link: Link) -> frozenset[AuthorId]:
+        """Return the people whom a peer may introduce. An inviter's friend introduces only the inviter."""
+        if link.is_relayed:
+            return frozenset()
+        if self.trusts(link):
+            return self.wanted()
+        inviters = frozenset(one for one, friend in self._memory.inviters if friend == link.peer.author)
+        return inviters and inviters & self.wanted()
+
+    def may_introduce(self, link: Link, contact: m.Contact) -> bool:
+        """Tell whether a peer may bring a device. A stolen one must not even learn this machine's address."""
+        is_removed = (contact.author, contact.device) in self._people.view.removed
+        return not is_removed and contact.author in self.wanted_through(link)
+
+    def handles_at(self, link: Link) -> tuple[bytes, ...]:
+        """List the invitations whose guests a peer may bring."""
+        if link.is_relayed or not (self.takes_part and self.trusts(link)):
+            return ()
+        now = self._env.now()
+        return tuple(handle for handle, until in self._handles.items() if now < until)[-m.MOST_GUESTS :]
+
+    def seek_at(self, link: Link) -> m.Seek:
+        """Say what this machine asks of a peer."""
+        hashes = {author: sought_hash(author, link.peer.transcript) for author in self.wanted_through(link)}
+        guests = tuple(hashes[guest] for guest in self._memory.guests if guest in hashes)
+        people = tuple(sorted(hashes.values()))
+        return m.Seek(people[: m.MOST_SOUGHT], guests[-m.MOST_GUESTS :], self.handles_at(link))
+
+    def note(self, link: Link, present: m.Present) -> None:
+        self._reports[link] = present
+
+    def forget(self, link: Link) -> None:
+        self._reports.pop(link, None)
+
+    def reports(self) -> list[tuple[Link, m.Present]]:
+        """List what introducers have last said, helpers first and then the nearest."""
+        heeded = [(link, told) for link, told in self._reports.items() if self.wanted_through(link)]
+        return sorted(heeded, key=lambda report: (not report[1].helper, report[0].rtt_ms or 0))
+
+    def present(self) -> dict[m.Contact, list[Link]]:
+        """Return the devices that can be met now, each with its introducers."""
+        found: dict[m.Contact, list[Link]] = {}
+        for link, told in self.reports():
+            for contact in set(told.contacts):
+                if self.may_introduce(link, contact) and contact.device != self._env.keys.device:
+                    found.setdefault(contact, []).append(link)
+        return found

@@ -1,0 +1,179 @@
+"""Schedule of meetings: connect to friends who are present, and make relayed connections direct."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.gossip.neighbourhood import ViewLimits
+from pkn_protocol.records.ids import DeviceId
+from pknd.base import log
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.channel.route import contact_of
+from pknd.network.peers.dial_outcome import delay_seconds, is_refusal
+from pknd.network.peers.dial_plan import DIALS_AT_ONCE, REFUSED_SECONDS, SHORT_SECONDS
+from pknd.network.peers.dialer import Dialer
+from pknd.network.reach.connections import MOST_INTRODUCERS, Connections
+from pknd.network.reach.direct import Direct
+from pknd.network.reach.friends import Friends
+from pknd.network.reach.memory import Memory
+from pknd.network.reach.tasks import Tasks
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+
+KNOWN_ADDRESS_SECONDS = 0.5
+"""Head start of the dialer, for a device on the local network or at an address that worked before."""
+SECOND_CALLER_SECONDS = 3.0
+"""Both sides learn of each other at once. The one with the greater key waits for the other's call."""
+UPGRADE_SECONDS = (15.0, 60.0, 300.0, 900.0)
+"""Pauses between tries to replace a relayed connection; the last one repeats."""
+
+
+@dataclass(slots=True)
+class _Plan:
+    """Next try for one device. `due` is in monotonic seconds."""
+
+    due: float
+    failures: int = 0
+    upgrades: int = 0
+    running: bool = False
+    problem: str | None = None
+    introducers: list[Link] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class Meetings:
+    """`wake` asks for another call of `begin_due`."""
+
+    env: Environment
+    people: CurrentView
+    network: Network
+    dialer: Dialer
+    friends: Friends
+    memory: Memory
+    direct: Direct
+    connections: Connections
+    tasks: Tasks
+    chance: Callable[[], float]
+    wake: Callable[[], None]
+    _plans: dict[m.Contact, _Plan] = field(default_factory=dict)
+
+    def begin_due(self) -> float | None:
+        """Begin the tries that are due, and return the seconds until the next one."""
+        now, present, links = self.env.monotonic(), self.friends.present(), self.network.links
+        wanted = self.friends.wanted()
+        connected = [link for link in links.values() if link.peer.author in wanted]
+        contacts = present.keys() | {contact_of(link.peer) for link in connected if link.is_relayed}
+        self._plans = {one: plan for one, plan in self._plans.items() if one in contacts or plan.running}
+        running = sum(plan.running for plan in self._plans.values())
+        pauses = []
+        for contact in contacts:
+            first = now + self._first_pause(contact.device)
+            plan = self._plans.setdefault(contact, _Plan(first))
+            introducers = present.get(contact, [])
+            if set(introducers) - set(plan.introducers):
+                plan.due = min(plan.due, first)
+            plan.introducers = introducers
+            is_surplus = contact.device not in links and len(connected) + running >= ViewLimits().most
+            if plan.running or is_surplus or self.direct.is_direct(contact.device):
+                continue
+            if plan.due > now:
+                pauses.append(plan.due - now)
+            elif running < DIALS_AT_ONCE:
+                plan.running, running = True, running + 1
+                self.tasks.begin(self._try(contact, plan))
+        return min(pauses, default=None)
+
+    def lost(self, link: Link) -> None:
+        """Note the end of a connection. One that was refused or short is not repeated at once."""
+        plan, now = self._plans.get(contact_of(link.peer)), self.env.monotonic()
+        if plan is None:
+            return
+        plan.failures = plan.failures + 1 if now - link.since < SHORT_SECONDS else 0
+        refused = link.ended is not None and is_refusal(link.ended.code)
+        pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.chance())
+        plan.due, plan.upgrades = now + pause + self._first_pause(link.peer.device), 0
+
+    def retry_all(self) -> None:
+        """Try everybody soon, after this machine's addresses or settings have changed."""
+        for contact, plan in self._plans.items():
+            plan.failures = plan.upgrades = 0
+            plan.due = self.env.monotonic() + self._first_pause(contact.device)
+
+    def problem(self, device: DeviceId) -> str | None:
+        """Say why the last meeting with a device failed."""
+        # A copy, since the list of peers is made in a thread.
+        return next((plan.problem for one, plan in self._plans.copy().items() if one.device == device), None)
+
+    def _first_pause(self, device: DeviceId) -> float:
+        head_start = KNOWN_ADDRESS_SECONDS if self.dialer.addresses(device) else 0.0
+        return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
+
+    async def _try(self, contact: m.Contact, plan: _Plan) -> None:
+        due, pause = plan.due, delay_seconds(plan.failures + 1, self.chance())
+        try:
+            if not self.network.is_connected(contact.device):
+                await self._meet(contact, plan)
+            link = self.network.links.get(contact.device)
+            if link is None:
+                plan.failures += 1
+            elif link.is_relayed:
+                pause = UPGRADE_SECONDS[min(plan.upgrades, len(UPGRADE_SECONDS) - 1)]
+                punching = plan.upgrades > 0 or not self.memory.is_unpunchable(contact.device)
+                plan.upgrades += 1
+                await self._upgrade(link, punching=punching)
+        finally:
+            # An event during the try may have set another time.
+            if plan.due == due:
+                plan.due = self.env.monotonic() + pause
+            plan.running = False
+            self.wake()
+        await self.memory.save()
+
+    async def _meet(self, contact: m.Contact, plan: _Plan) -> None:
+        # Each round begins with another friend, so that those who fail do not hide the others.
+        turn = plan.failures % max(1, len(plan.introducers))
+        for friend in (plan.introducers[turn:] + plan.introducers[:turn])[:MOST_INTRODUCERS]:
+            try:
+                await self._meet_through(friend, contact)
+            except (OSError, ChannelError) as error:
+                name = self.people.view.name(friend.peer.author)[0]
+                reason = error.reason if isinstance(error, ChannelError) else str(error) or "no answer"
+                plan.problem = f"not reached through {name}: {reason}"
+            if self.network.is_connected(contact.device):
+                plan.problem = None
+                return
+
+    async def _meet_through(self, friend: Link, contact: m.Contact) -> None:
+        """Race a direct connection against the pipe. A direct one that comes late replaces the pipe."""
+        began, pipe_is_due = self.env.monotonic(), asyncio.Event()
+        punching = not self.memory.is_unpunchable(contact.device)
+        call = self.tasks.begin(self.direct.call(friend, contact, punching=punching, slow=pipe_is_due.set))
+        call.add_done_callback(lambda _: pipe_is_due.set())
+        if punching:
+            await pipe_is_due.wait()
+        try:
+            link = self.network.links.get(contact.device)
+            link = link or await self.connections.relayed(friend, contact)
+            took_ms = round((self.env.monotonic() - began) * 1000)
+            log.event("reach.met", device=contact.device.hex()[:16], way=link.route.way.value, ms=took_ms)
+        finally:
+            await asyncio.wait((call,))
+
+    async def _upgrade(self, link: Link, *, punching: bool) -> None:
+        device = link.peer.device
+
+        async def dial_known() -> None:
+            for host, port in self.dialer.addresses(device):
+                if not link.closed:
+                    with contextlib.suppress(OSError, ChannelError):
+                        await self.network.dial(host, port, expected=device)
+
+        self.tasks.begin(dial_known())
+        with contextlib.suppress(OSError):
+            await self.direct.call(link, contact_of(link.peer), punching=punching)

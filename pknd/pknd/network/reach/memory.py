@@ -1,0 +1,77 @@
+"""Facts about ways to friends that outlast a restart."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from typing import Any
+
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import get_setting, put_setting
+
+UNPUNCHABLE_MS = 24 * 3_600_000
+"""Routers are seldom replaced, but laptops move."""
+_MOST_ENTRIES = 256
+_KEY = "reach"
+
+
+class Memory:
+    """Devices that could not be punched, and people who met through the introducer of an invitation."""
+
+    def __init__(self, env: Environment) -> None:
+        self.guests: list[AuthorId] = []
+        """People who joined by an invitation with introducers, the latest last."""
+        self.inviters: list[tuple[AuthorId, AuthorId]] = []
+        """People whose invitation the user accepted, each with one of its introducers."""
+        self._unpunchable: dict[DeviceId, int] = {}
+        self._env = env
+        self._saved = self._encoded()
+
+    async def load(self) -> None:
+        saved = await self._env.store.read(lambda db: get_setting(db, _KEY))
+        self._saved = saved or self._saved
+        found: dict[str, Any] = json.loads(self._saved)
+        self.guests = [_author(guest) for guest in found.get("guests", ())]
+        self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
+        self._unpunchable = {
+            DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())
+        }
+
+    async def save(self) -> None:
+        """Write what has changed."""
+        if (encoded := self._encoded()) != self._saved:
+            await self._env.store.write(lambda db: put_setting(db, _KEY, encoded))
+            self._saved = encoded
+
+    def is_unpunchable(self, device: DeviceId) -> bool:
+        return 0 <= self._env.now() - self._unpunchable.get(device, 0) < UNPUNCHABLE_MS
+
+    def note_punch(self, device: DeviceId, *, worked: bool) -> None:
+        self._unpunchable.pop(device, None)
+        if not worked:
+            self._unpunchable[device] = self._env.now()
+        if len(self._unpunchable) > _MOST_ENTRIES:
+            del self._unpunchable[next(iter(self._unpunchable))]
+
+    def forget_punches(self) -> None:
+        self._unpunchable.clear()
+
+    def _encoded(self) -> bytes:
+        facts = {
+            "guests": [guest.hex() for guest in self.guests[-_MOST_ENTRIES:]],
+            "inviters": [(inviter.hex(), friend.hex()) for inviter, friend in self.inviters[-_MOST_ENTRIES:]],
+            "unpunchable": [(device.hex(), at) for device, at in self._unpunchable.items()],
+        }
+        return json.dumps(facts).encode()
+
+
+def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
+    """Add to `Memory.inviters` before the daemon starts."""
+    facts = json.loads(get_setting(db, _KEY) or "{}")
+    facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
+    put_setting(db, _KEY, json.dumps(facts).encode())
+
+
+def _author(text: str) -> AuthorId:
+    return AuthorId(bytes.fromhex(text))

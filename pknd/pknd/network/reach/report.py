@@ -1,0 +1,77 @@
+"""Report on whether this machine can be reached from outside, and what would help."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.values import value_class
+from pknd.network.channel.network import Network
+from pknd.network.peers.service import join_address
+from pknd.network.port_mapping.mapper import SECOND_ROUTER, PortMapper
+from pknd.network.reach.pipes import limits_of
+from pknd.network.reach.service import Reach
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+
+_MOST_NAMED = 3
+
+
+@value_class
+class ReachReport:
+    """Maker of the report from what the router and friends have said."""
+
+    config: ConfigFile
+    people: CurrentView
+    network: Network
+    reach: Reach
+    mapper: PortMapper
+
+    def __call__(self) -> Reachability:
+        config, pipes = self.config.config, self.reach.introducer.pipes
+        names = tuple(
+            dict.fromkeys(
+                self.people.view.name(link.peer.author)[0]
+                for link, told in self.reach.friends.reports()
+                if (told.trusts or told.contacts) and (is_public(link.address) or told.seen)
+            )
+        )
+        return replace(
+            self._verdict(names),
+            introducers=names,
+            helper=config.helper,
+            pipes=len(pipes),
+            relayed_bytes=pipes.bytes_today(),
+            most_relayed_bytes=limits_of(config).daily,
+        )
+
+    def _verdict(self, introducers: tuple[str, ...]) -> Reachability:
+        friends, addresses = self.reach.friends, self.reach.addresses
+        if self.config.config.reach == "off":
+            direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
+            return Reachability("off", "not reachable through friends", Notice("reach is off", direct))
+        if not friends.takes_part:
+            return Reachability("closed", "not reachable: it listens on this machine only")
+        if listeners := addresses.open_listeners():
+            address = join_address(*listeners[0])
+            opened = f" (opened by {self.mapper.method})" if self.mapper.method else ""
+            doubt = "" if addresses.was_dialled else ", unless a firewall blocks it"
+            return Reachability("open", f"reachable at {address}{opened}{doubt}", address=address)
+        forward = f"forward TCP port {self.network.port} on your router to this machine"
+        problem = self.mapper.problem
+        if problem == SECOND_ROUTER:
+            forward = "ask your provider for a public address or IPv6"
+        if introducers:
+            more = len(introducers) - _MOST_NAMED
+            names = ", ".join(introducers[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
+            is_slow = friends.goes_direct and any(link.is_relayed for link in self.network.links.values())
+            advice = f"for direct connections, {forward}" if is_slow else ""
+            return Reachability("introduced", f"reachable through {names}", advice)
+        advice = "connect to a friend whose machine is reachable"
+        return Reachability(
+            "closed",
+            "no known way to this machine" + (f": {problem}" if problem else ""),
+            f"{advice}, or {forward}" if friends.goes_direct else advice,
+        )

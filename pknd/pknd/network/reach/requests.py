@@ -1,0 +1,89 @@
+"""Requests that arrange connections, and how many of them a peer may make."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Hashable
+from typing import TypeAlias
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pknd.network.channel.budgets import Bucket
+from pknd.network.channel.link import Link
+from pknd.network.channel.peer_link import LinkClosed
+
+Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
+
+BURST, RATE = 128, 4.0
+"""Requests of one device at once, and a second after that. More is a fault, so this side sends half."""
+ANSWER_SECONDS = 4.0
+"""For each connection that a request travels over."""
+_MOST_TRACKED = 4096
+_WORDS = {
+    m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
+    m.ReachState.BUSY: "too many connections at the moment",
+    m.ReachState.EXHAUSTED: "today's limit for relayed traffic is used up",
+}
+
+
+class Declined(ConnectionRefusedError):
+    """A request that was not granted."""
+
+    def __init__(self, state: m.ReachState = m.ReachState.UNAVAILABLE) -> None:
+        super().__init__(_WORDS[state])
+        self.state = state
+
+
+class RateLimit:
+    """A token bucket for each key."""
+
+    def __init__(self, burst: float, rate: float, clock: Callable[[], float]) -> None:
+        self._burst = burst
+        self._rate = rate
+        self._clock = clock
+        self._buckets: OrderedDict[Hashable, Bucket] = OrderedDict()
+
+    def take(self, key: Hashable) -> None:
+        """Count one use; raises Declined if it is one too many."""
+        now = self._clock()
+        bucket = self._buckets.setdefault(key, Bucket(self._burst, self._rate, now))
+        self._buckets.move_to_end(key)
+        if len(self._buckets) > _MOST_TRACKED:
+            self._buckets.popitem(last=False)
+        if not bucket.allows(1, now):
+            raise Declined(m.ReachState.BUSY)
+
+
+class Requests:
+    """Counter of requests in both directions."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._sent = RateLimit(BURST / 2, RATE / 2, clock)
+        self._received = RateLimit(BURST, RATE, clock)
+
+    async def ask(self, link: Link, request: Request) -> m.Arranged:
+        """Make a request within this side's budget; raises Declined."""
+        self._sent.take(link.peer.device)
+        return await granted(link, request)
+
+    def count(self, link: Link) -> None:
+        """Count a request of a peer; raises ChannelError if it is one too many."""
+        try:
+            self._received.take(link.peer.device)
+        except Declined:
+            raise ChannelError(CloseCode.OVER_BUDGET, "too many requests for connections") from None
+
+
+async def granted(link: Link, request: Request) -> m.Arranged:
+    """Return the reply that grants a request; raises Declined."""
+    hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
+    try:
+        reply = await link.request(request, timeout_s=hops * ANSWER_SECONDS)
+    except (LinkClosed, TimeoutError) as error:
+        link.check()
+        raise Declined from error
+    if not isinstance(reply, m.Arranged):
+        raise Declined
+    if reply.state is not m.ReachState.AGREED:
+        raise Declined(reply.state)
+    return reply

@@ -1,0 +1,182 @@
+"""Reach beyond the local network: the parts joined, and their reactions to peers and to changes."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.reach.addresses import is_ipv6, is_public
+from pknd.network.channel.link import Link
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.route import Way
+from pknd.network.peers.dialer import Dialer
+from pknd.network.port_mapping.mapper import PortMapper
+from pknd.network.reach.connections import Connections
+from pknd.network.reach.direct import Direct
+from pknd.network.reach.friends import Friends
+from pknd.network.reach.introducer import Introducer
+from pknd.network.reach.meetings import Meetings
+from pknd.network.reach.memory import Memory
+from pknd.network.reach.own_addresses import OwnAddresses
+from pknd.network.reach.requests import Declined, RateLimit, Request, Requests
+from pknd.network.reach.tasks import Tasks
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+
+_LEAST_PAUSE_SECONDS = 0.1
+"""Changes are gathered for so long, so that a flood of them costs no more than a few."""
+_STRANGER_BURST, _STRANGER_RATE = 16, 0.1
+"""Messages of an untrusted device that are acted upon at once. Further ones wait for the next turn."""
+_MOST_PAUSE_SECONDS = 30.0
+"""Some changes come without an event: an invitation expires, or a circle gets a member."""
+
+
+@dataclass(slots=True)
+class _Told:
+    """Messages that a peer has got last. A peer that got none assumes empty ones."""
+
+    messages: tuple[m.Seek, m.Present] = field(default=(m.Seek(), m.Present()))
+    sending: bool = False
+
+
+class Reach:
+    """This machine as one who is introduced, and as an introducer."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        network: Network,
+        dialer: Dialer,
+        mapper: PortMapper,
+        *,
+        chance: Callable[[], float],
+    ) -> None:
+        self._config = config
+        self._network = network
+        self._wake = asyncio.Event()
+        self._told: dict[Link, _Told] = {}
+        self._offer = m.Offer()
+        self._tasks = tasks = Tasks()
+        self._requests = requests = Requests(env.monotonic)
+        self._strangers = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
+        self.memory = memory = Memory(env)
+        self.friends = friends = Friends(env, config, people, memory)
+        self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
+        self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
+        self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
+        self.connections = connections = Connections(network, friends, direct, requests, tasks)
+        self.meetings = Meetings(
+            env, people, network, dialer, friends, memory, direct, connections, tasks, chance, self._wake.set
+        )
+        mapper.on_change = self._wake.set
+        network.open_socket = lambda link: tasks.begin(connections.for_blocks(link))
+
+    async def run(self) -> None:
+        """Keep peers informed and meet friends, as long as the daemon runs."""
+        await self.memory.load()
+        await self.friends.read_invitations()
+        await self.addresses.read_interfaces()
+        while True:
+            self._wake.clear()
+            if (offer := self.addresses.offer(0, local=True)) != self._offer:
+                self._offer = offer
+                self.meetings.retry_all()
+            self._tell_all()
+            pause = min(self.meetings.begin_due() or _MOST_PAUSE_SECONDS, _MOST_PAUSE_SECONDS)
+            await asyncio.sleep(_LEAST_PAUSE_SECONDS)
+            try:
+                async with asyncio.timeout(pause - _LEAST_PAUSE_SECONDS):
+                    await self._wake.wait()
+            except TimeoutError:
+                # Temporary IPv6 addresses change while the network stays the same.
+                await self.addresses.read_interfaces()
+
+    async def stop(self) -> None:
+        await self._tasks.stop()
+
+    def met(self, link: Link) -> None:
+        """Note a new connection."""
+        self._told[link] = _Told()
+        # Neighbours on the local network have public addresses too in IPv6, which therefore proves nothing.
+        from_outside = is_public(link.address) and not is_ipv6(link.address)
+        if from_outside and not link.outbound and link.route.way is Way.DIALLED:
+            self.addresses.was_dialled = True
+        self._wake.set()
+
+    def ended(self, link: Link) -> None:
+        """Note the end of a connection."""
+        self._told.pop(link, None)
+        self.friends.forget(link)
+        self.introducer.forget(link)
+        self.meetings.lost(link)
+        self._wake.set()
+
+    def receive(self, link: Link, message: m.Seek | m.Present) -> None:
+        if isinstance(message, m.Seek):
+            self.introducer.note(link, message)
+        else:
+            self.friends.note(link, message)
+        with contextlib.suppress(Declined):
+            if not self.friends.trusts(link):
+                self._strangers.take(link.peer.device)
+            self._wake.set()
+
+    async def answer(self, link: Link, request: Request) -> m.Arranged:
+        """Answer a request; raises ChannelError if the peer makes too many."""
+        self._requests.count(link)
+        try:
+            match request:
+                case m.Introduce():
+                    return await self.introducer.introduce(link, request)
+                case m.Relay():
+                    return await self.introducer.relay(link, request)
+                case m.Meet():
+                    return self._direct.answer(link, request)
+                case m.Come():
+                    return self.connections.answer(link, request)
+        except Declined as declined:
+            return m.Arranged(declined.state)
+
+    async def consent_changed(self) -> None:
+        """Act upon changed trust, settings or invitations."""
+        self.introducer.pipes.review()
+        forbidden = {"off": (Way.PUNCHED, Way.RELAYED), "relayed": (Way.PUNCHED,)}
+        for link in list(self._network.links.values()):
+            if link.route.way in forbidden.get(self._config.config.reach, ()):
+                await link.close(CloseCode.GOING_AWAY, "the setting reach has changed")
+        await self.friends.read_invitations()
+        self._tasks.begin(self.memory.save())
+        self.meetings.retry_all()
+        self._wake.set()
+
+    async def network_changed(self) -> None:
+        """Forget what was true of the network before."""
+        self.addresses.was_dialled = False
+        self.memory.forget_punches()
+        await self.addresses.read_interfaces()
+        self.meetings.retry_all()
+        self._wake.set()
+
+    def _tell_all(self) -> None:
+        for link, told in self._told.items():
+            messages = (self.friends.seek_at(link), self.introducer.present_for(link))
+            if messages != told.messages and not told.sending:
+                changed = [message for message in messages if message not in told.messages]
+                told.messages, told.sending = messages, True
+                # A task of its own, since a peer that reads slowly must not hold up the others.
+                self._tasks.begin(self._tell(link, told, changed))
+
+    async def _tell(self, link: Link, told: _Told, messages: list[m.Seek | m.Present]) -> None:
+        with contextlib.suppress(LinkClosed):
+            for message in messages:
+                await link.send(message)
+        told.sending = False
+        self._wake.set()

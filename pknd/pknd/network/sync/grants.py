@@ -1,0 +1,175 @@
+"""Grants of circles over a connection: the own ones for members, and those that a member's device gave."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, open_grant
+from pkn_protocol.records.codec import RecordError, decode_record, verify_record
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
+from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle
+from pknd.base import log
+from pknd.network.channel.peer_link import PeerLink
+from pknd.social.people.service import People
+from pknd.social.trust.circles import TRUSTED, granted_devices, known_epoch
+from pknd.social.trust.named_circles import farewells_for, keys_for, take_rosters
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.removed_devices import is_void, removal_notices, removed_at
+from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants, rosters
+
+_MOST_STORED = 16
+"""Grants that are tried for one bundle: enough for 2,048 devices."""
+
+
+class GrantKeeper:
+    """Giver and taker of grants."""
+
+    def __init__(self, env: Environment, people: People) -> None:
+        self._env = env
+        self._people = people
+        self._taking = asyncio.Lock()
+
+    async def grants_for(
+        self, link: PeerLink, has_proven: Callable[[bytes], bool] = lambda tag: False
+    ) -> Sequence[bytes]:
+        """Give the grants of all own circles that the peer's author is in, renewed for a new device; and the
+        keys of named circles that the peer has not proven, whoever owns them."""
+        view, author = self._people.view, link.peer.author
+        found: dict[bytes, None] = {}
+        if (author, link.peer.device) in view.removed:
+            return []
+        if author != view.me:
+            circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
+            for circle in sorted(circles):
+                if author in view.readers(circle):
+                    grants = await self._grants_of(circle, link.peer.device)
+                    found |= dict.fromkeys(grant.block for grant in grants)
+        concerned = {view.me}
+        for named in self._people.view.circles.values():
+            if author in named.people:
+                concerned |= named.people
+            tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
+            if tags:
+                found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
+        if view.circles or view.offered:
+            found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
+        if not found:
+            return []
+
+        def with_removals(db: sqlite3.Connection) -> list[bytes]:
+            # Asked last: a key that was read above may have arrived together with the removal.
+            if removed_at(db, author, link.peer.device) is not None:
+                return []
+            # A member who had a new key before the removal would give it on to the thief.
+            return [*removal_notices(db, concerned), *found]
+
+        return await self._env.store.read(with_removals)
+
+    async def _keys_of(self, circle: NamedCircle, tags: Sequence[bytes], device: DeviceId) -> list[bytes]:
+        return await self._env.store.read(lambda db: list(keys_for(db, self._env, circle, tags, device)))
+
+    async def _grants_of(self, circle: str, device: DeviceId) -> Sequence[Record]:
+        def admitting(db: sqlite3.Connection) -> list[Record]:
+            epoch = known_epoch(db, me, circle)
+            # The boxes tell their holders alone for whom they are.
+            if epoch is None or device not in granted_devices(db, epoch.tag):
+                return []
+            return latest_grants(db, me, epoch.tag)
+
+        me = self._people.view.me
+        grants = await self._env.store.read(admitting)
+        if not grants:
+            await self._people.admit_members(circle)
+            grants = await self._env.store.read(admitting)
+        return grants
+
+    async def take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
+        """Open what the peer granted to this device; whether a key, a member or a removal was new."""
+        # In the order of the messages: removals stand before the keys.
+        async with self._taking:
+            return await self._take(blocks, link)
+
+    async def open_stored(self, author: AuthorId) -> bool:
+        """Open the grants of an author that came in a bundle; whether a key was new."""
+        now, device_key = self._env.now(), self._env.keys.device_key
+
+        def work(db: sqlite3.Connection) -> bool:
+            new = False
+            # The store has checked that each was signed by a device of this author.
+            rows = db.execute(
+                "SELECT block FROM record WHERE kind = 'grant' AND author = ?"
+                " AND scope NOT IN (SELECT tag FROM epoch) ORDER BY time DESC LIMIT ?",
+                (author, _MOST_STORED),
+            ).fetchall()
+            for record in (decode_record(block) for (block,) in reversed(rows)):
+                if not (is_named(record) or is_void(db, record)):
+                    with suppress(CannotOpen):
+                        new |= _add_keys(db, record, open_grant(record, device_key), now=now)
+            return new
+
+        return await self._env.store.write(work)
+
+    async def _take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
+        def opened() -> list[tuple[Record, list[EpochKey]]]:
+            found: list[tuple[Record, list[EpochKey]]] = []
+            for record in map(decode_record, blocks):
+                if isinstance(record.body, Device | DeviceRetraction):
+                    verify_record(record)
+                    found.append((record, []))
+                elif isinstance(record.body, Grant) and (
+                    record.author == link.peer.author or is_named(record)
+                ):
+                    verify_record(record)
+                    found.append((record, open_grant(record, self._env.keys.device_key)))
+            return found
+
+        try:
+            given = await asyncio.to_thread(opened)
+        except (RecordError, BadEncoding, CannotOpen) as error:
+            log.event("sync.bad_grant", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error))
+            return False
+        now, known = self._env.now(), self._people.view.near | {link.peer.author}
+
+        def work(db: sqlite3.Connection) -> bool:
+            new = take_rosters(db, self._env, [one for one in given if is_named(one[0])])
+            new |= _take_removals(db, [record for record, _ in given], known, now=now)
+            for record, keys in given:
+                if not keys or is_named(record) or is_void(db, record):
+                    continue
+                ingest(db, record, now=now)
+                new |= _add_keys(db, record, keys, now=now)
+            return new
+
+        new = await self._env.store.write(work)
+        if new:
+            await self._people.refresh()
+        return new
+
+
+def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:
+    circle, new = circle_granted(grant) or TRUSTED, False
+    for number, key in enumerate(keys):
+        new |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
+    return new
+
+
+def _take_removals(
+    db: sqlite3.Connection, records: Sequence[Record], known: frozenset[AuthorId], *, now: int
+) -> bool:
+    """Store the device retractions of `known` people and of members of circles; whether one was new."""
+    removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
+    if removals:
+        known |= {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
+    return Status.ADDED in [ingest(db, one, now=now).status for one in removals if one.author in known]
+
+
+def is_named(record: Record) -> bool:
+    """Whether a record of a `grants` message is about a named circle."""
+    return not isinstance(record.body, Grant) or record.body.owner is not None or ROSTER_FIELD in record.extra

@@ -1,0 +1,170 @@
+"""Removal of an own device that was stolen, lost or given away."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from typing import Protocol
+
+from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
+from pkn_protocol.control.devices import OwnDevice
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.device_removal import removal_records
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.sync.facts import Progress
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.social.people.devices import Devices, find_device
+from pknd.social.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan_removal
+from pknd.social.people.service import People
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.renewal import renew_circles
+from pknd.storage.environment import Environment
+from pknd.storage.keys.author_key import author_key
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.removed_devices import remaining_ids, removed_at
+from pknd.storage.store.records.void_records import delete_void
+from pknd.storage.store.social.circles import circles_not_back, rosters
+from pknd.storage.store.social.recovery import forget_states, put_back_state, recovery_progress
+
+
+class Peers(Protocol):
+    """The synchronisation, as far as a removal needs it."""
+
+    def progress(self) -> Progress: ...
+
+    def reconnect(self) -> None: ...
+
+
+class DeviceRemoval:
+    """Writer of device retractions."""
+
+    def __init__(self, env: Environment, people: People, devices: Devices, peers: Peers) -> None:
+        self._env = env
+        self._people = people
+        self._devices = devices
+        self._peers = peers
+
+    async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice:
+        """Retract a device's key, and begin new epochs. For one that is removed already, list the records of
+        it that were found since.
+
+        Raises:
+            DomainError: no such device, this one, missing or wrong words, or records are still arriving.
+        """
+        env, known = self._env, (await self._devices.devices()).devices
+        found, added = find_device(known, ref), next(one.added for one in known if one.this)
+        self._check(found, request)
+        # A later removal only adds to the list.
+        if found.removed is None and not request.force:
+            await self._check_caught_up(found)
+        device, cutoff, now = DeviceId(bytes.fromhex(found.id)), cutoff_of(request, added=added), env.now()
+        trusted: list[str] = []
+        if request.dry_run:
+            plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
+        else:
+            key = await asyncio.to_thread(author_key, env.home / "keys", env.keys.author, request.words)
+            plan, written = await env.store.write(lambda db: self._remove(db, key, device, cutoff))
+            log.event("people.device_removed", device=found.id[:16], kept=plan.kept.count)
+            await self._people.circles_changed(written)
+            if found.removed is not None and plan.remaining:
+                # Peers leave out what they have refused for as long as the connection lasts.
+                self._peers.reconnect()
+            trusted = sorted(self._people.view.name(one)[0] for one in self._people.view.trusted)
+        recovered = await env.store.read(recovery_progress) is not None
+        return RemovedDevice(
+            id=found.id,
+            name=found.name,
+            as_of=now,
+            kept=plan.kept.count,
+            deleted=plan.deleted.count,
+            last_kept=tuple(plan.kept.last),
+            last_deleted=tuple(plan.deleted.last),
+            dry_run=request.dry_run,
+            trusted=tuple(trusted),
+            warnings=tuple(_warnings(plan, recovered=recovered)) if request.dry_run else (),
+        )
+
+    def _check(self, found: OwnDevice, request: RemoveDeviceRequest) -> None:
+        if found.this:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{found.name} is this machine, which cannot remove itself",
+                "remove it from another machine of yours",
+            )
+        if request.since is not None and request.since > self._env.now():
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "the time of the loss lies in the future", "name an earlier one"
+            )
+
+    async def _check_caught_up(self, found: OwnDevice) -> None:
+        """Friends delete the records that this machine cannot list."""
+        view = self._people.view
+        if missing := await self._env.store.read(lambda db: circles_not_back(db, view.me)):
+            names = ", ".join(audience_label(view, circle) for circle in missing)
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"what {found.name} wrote for {names} is not here yet, and would be lost",
+                "connect to one of its readers first, or use --force",
+            )
+        if self._peers.progress().known:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"records are still arriving, and missing ones of {found.name} would be lost",
+                "try again in a moment, or use --force",
+            )
+
+    def _remove(
+        self, db: sqlite3.Connection, key: Ed25519Key, device: DeviceId, cutoff: Cutoff
+    ) -> tuple[RemovalPlan, list[Record]]:
+        """Do all of it in one transaction, so that no key is made for people whom the thief let in."""
+        env, me, now = self._env, self._env.keys.author, self._env.now()
+        plan, before = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
+        intruders, openers = _intruders(db, plan.void), [env.keys.device_key, key]
+        forget_states(db, me, openers, plan.void)
+        records = []
+        if before is None or plan.remaining:
+            # A peer may get this removal before an earlier one, and deletes what it does not list.
+            listed = plan.remaining | remaining_ids(db, me, device)
+            # The time tells the parts of one removal from those of another.
+            records = removal_records(key, device, listed, time=max(now, (before or 0) + 1))
+        for record in records:
+            if (outcome := ingest(db, record, now=now)).status is not Status.ADDED:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"the store refused the removal: {outcome.reason}",
+                    "check this machine's clock",
+                )
+        # Ingesting deletes nothing in a home that once had this key.
+        delete_void(db, me, device)
+        put_back_state(db, me, openers, now=now)
+        return plan, records + renew_circles(db, env, intruders)
+
+
+def _intruders(db: sqlite3.Connection, void: Collection[Cid]) -> dict[str, set[AuthorId]]:
+    """Find the people whom void rosters added to each circle. Later rosters may have copied them."""
+    members: dict[str, set[AuthorId]] = defaultdict(set)
+    added: dict[str, set[AuthorId]] = defaultdict(set)
+    for roster in sorted(rosters(db), key=lambda one: one.order):
+        if roster.id in void:
+            added[roster.circle] |= roster.members.keys() - members[roster.circle]
+        else:
+            members[roster.circle] = set(roster.members)
+    return added
+
+
+def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
+    if plan.cutoff.time is None:
+        yield "all that has arrived from it stays valid; if somebody else may have used it, say --since when"
+    elif plan.cutoff.received != plan.cutoff.time:
+        yield "only dates decide here, and a thief can date records back: look through what stays"
+    elif plan.late:
+        yield f"{plan.late} dated before the loss arrived after it; --by-date keeps them"
+    if plan.without_content:
+        yield f"this machine lacks the content of {plan.without_content} of its items: fetch it first"
+    if recovered:
+        yield "friends delete what it wrote and this machine lacks: check that all your circles are back"

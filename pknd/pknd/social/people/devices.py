@@ -1,0 +1,123 @@
+"""The user's own devices: their list and their names."""
+
+from __future__ import annotations
+
+import socket
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from itertools import chain, count
+
+from pkn_protocol.control.devices import OwnDevice, OwnDevices
+from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import DeviceId
+from pknd.base.errors import DomainError
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.social.device_names import device_names, name_device
+from pknd.storage.store.social.peers import get_peer
+
+NAME_CHARS = 64
+_LEAST_DIGITS = 4
+_THIS = "this"
+
+
+class Devices:
+    """The machines that belong to the user."""
+
+    def __init__(self, env: Environment, is_connected: Callable[[DeviceId], bool]) -> None:
+        self._env = env
+        self._is_connected = is_connected
+
+    async def devices(self) -> OwnDevices:
+        return OwnDevices(await self._env.store.read(self._listed))
+
+    async def rename_device(self, ref: str, name: str) -> OwnDevice:
+        """Give a device another name.
+
+        Raises:
+            DomainError: there is no such device, or the name is unusable or taken.
+        """
+        name = " ".join(name.split())
+        if not is_device_name(name):
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"{name[:80]!r} cannot be the name of a device",
+                f"choose another name of 1 to {NAME_CHARS} characters",
+            )
+
+        def work(db: sqlite3.Connection) -> OwnDevice:
+            known = self._listed(db)
+            found = find_device(known, ref)
+            if any(one.name.casefold() == name.casefold() and one.id != found.id for one in known):
+                raise DomainError(
+                    ErrorCode.CONFLICT, f"another device is called {name!r}", "choose another name"
+                )
+            name_device(db, DeviceId(bytes.fromhex(found.id)), name)
+            return replace(found, name=name)
+
+        return await self._env.store.write(work)
+
+    def _listed(self, db: sqlite3.Connection) -> tuple[OwnDevice, ...]:
+        keys = self._env.keys
+        names = {keys.device: host_name()} | device_names(db)
+        rows = db.execute(
+            "SELECT device, time FROM device JOIN record ON record.id = device.record"
+            " WHERE device.author = ? ORDER BY time, device",
+            (keys.author,),
+        ).fetchall()
+        return tuple(
+            OwnDevice(
+                id=device.hex(),
+                name=names.get(device, device.hex()[:8]),
+                this=device == keys.device,
+                connected=self._is_connected(device),
+                added=added,
+                last_seen=None if (peer := get_peer(db, device)) is None else peer.last_seen,
+                removed=removed_at(db, keys.author, device),
+            )
+            for device, added in rows
+        )
+
+
+def find_device(known: Sequence[OwnDevice], ref: str) -> OwnDevice:
+    """Find a device by its name, the beginning of its key, or the word `this`.
+
+    Raises:
+        DomainError: none matches, or several do.
+    """
+    text = " ".join(ref.split()).casefold()
+    found = [one for one in known if one.name.casefold() == text or (one.this and text == _THIS)]
+    if len(text) >= _LEAST_DIGITS:
+        found += [one for one in known if one.id.startswith(text) and one not in found]
+    if not found:
+        raise DomainError(
+            ErrorCode.NO_SUCH_DEVICE, f"no device of yours matches {ref[:80]!r}", NextStep(Step.LIST_DEVICES)
+        )
+    if len(found) > 1:
+        candidates = tuple(Candidate(one.id[:16], one.name) for one in found)
+        raise DomainError(
+            ErrorCode.AMBIGUOUS, f"{len(found)} devices match {ref!r}", "type its id", candidates
+        )
+    return found[0]
+
+
+def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, wished: str | None = None) -> None:
+    """Give a device its first name, by default this host's, with a number if another device has it."""
+    names = device_names(db)
+    if device not in names:
+        name = wished if wished is not None and is_device_name(wished) else host_name()
+        taken = {one.casefold() for one in names.values()}
+        choices = chain([name], (f"{name[: NAME_CHARS - 4]}-{number}" for number in count(2)))
+        name_device(db, device, next(one for one in choices if one.casefold() not in taken))
+
+
+def is_device_name(name: str) -> bool:
+    return 0 < len(name) <= NAME_CHARS and name.isprintable() and name.casefold() != _THIS
+
+
+def host_name() -> str:
+    """Return the name that this machine has until the user chooses one."""
+    name = socket.gethostname().partition(".")[0]
+    return name if is_device_name(name) else "machine"

@@ -1,0 +1,83 @@
+"""First records of a home: the `device` record, and the profile with the chosen name."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.invitations.devices import Consent
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.model import Profile, Record
+from pknd.base.errors import DomainError
+from pknd.storage.environment import Environment
+from pknd.storage.keys.device_record import keep_device_record, kept_device_record
+from pknd.storage.keys.secrets import is_recovering
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.lookup import current
+from pknd.storage.store.settings import get_setting
+from pknd.storage.store.social.people import device_block, device_record
+from pknd.storage.store.social.recovery import (
+    OWN_STATE,
+    begin_recovery,
+    own_recovery_records,
+    recovery_progress,
+)
+
+
+def founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
+    """Write the `device` record and the profile if they are missing or the name has changed.
+
+    A home whose keys are older than its database gets its name, and all else, from friends. Returns the
+    records that were written.
+
+    Raises:
+        DomainError: there is no name yet, or the device must be joined but the author's secret is not here.
+    """
+    written: list[Record] = []
+    keys, now, folder = env.keys, env.now(), env.home / "keys"
+    if device_record(db, keys.device) is None:
+        record = kept_device_record(folder, keys.author, keys.device)
+        if record is not None or is_recovering(folder):
+            begin_recovery(db, now)
+        record = record or _device_record(env, now)
+        ingest(db, record, now=now)
+        written.append(record)
+    if get_setting(db, OWN_STATE) is None and own_recovery_records(db, keys.author):
+        # They are older than this database, which was made anew from parts of another one.
+        begin_recovery(db, now)
+    block = device_block(db, keys.device)
+    if block is not None and folder.is_dir():
+        keep_device_record(folder, block)
+    held = current(db, keys.author, "profile")
+    known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
+    if name is None and known is None and recovery_progress(db) is None:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            "no name is set yet",
+            NextStep(Step.CHOOSE_NAME),
+        )
+    if name is not None and name != known:
+        description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""
+        record = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=now,
+            kind="profile",
+            body=Profile(name, description),
+            replaces=(held.record.id,) if held is not None else (),
+        )
+        ingest(db, record, now=now)
+        written.append(record)
+    return written
+
+
+def _device_record(env: Environment, now: int) -> Record:
+    keys = env.keys
+    if keys.author_key is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this device does not belong to its author yet, and the author's secret is not on this machine",
+            NextStep(Step.RECOVER),
+        )
+    return Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)

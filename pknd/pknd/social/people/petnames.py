@@ -1,0 +1,64 @@
+"""Petnames: what the user calls people, and where they come from when none was chosen."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import Trust
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.limits import NAME_BYTES
+from pknd.base.errors import DomainError
+from pknd.social.people.references import begins_a_key, looks_like_a_key
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.social.people import holder_of_petname, opinions, set_opinion
+
+_RESERVED = ("me", "self", "you")
+
+
+def checked_petname(petname: str | None) -> str | None:
+    """The petname on one line, with single spaces.
+
+    Raises:
+        DomainError: it cannot be told from something else that one may type.
+    """
+    if petname is None:
+        return None
+    name = " ".join(petname.split())
+    if not name or not name.isprintable() or len(name.encode()) > NAME_BYTES:
+        raise DomainError(ErrorCode.BAD_REQUEST, "a petname is one line of text", "choose a short name")
+    if name.lower() in _RESERVED:
+        raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means yourself", "choose another petname")
+    if name.startswith(("did:", "z6Mk")) or looks_like_a_key(name):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, f"{name!r} looks like the beginning of a key", "choose another petname"
+        )
+    return name
+
+
+def free_names(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
+    """The names that trusted people without a petname claim, where each means nobody else."""
+    found: dict[AuthorId, str] = {}
+    taken: set[str] = set()
+    for author in sorted(view.trusted):
+        if view.petname(author) is not None:
+            continue
+        try:
+            name = checked_petname(view.names.get(author))
+        except DomainError:
+            continue
+        if name is None or name.casefold() in taken or holder_of_petname(db, name) is not None:
+            continue
+        if not begins_a_key(db, name, view.me):
+            found[author] = name
+            taken.add(name.casefold())
+    return found
+
+
+def take_free_names(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
+    """Make those names petnames: they stay what they are when a person claims another one."""
+    held = opinions(db)
+    for author, name in free_names(db, view).items():
+        # Another device may have changed the opinion since the view was read.
+        if held.get(author) == view.opinions[author]:
+            set_opinion(db, author, Trust.TRUSTED, name, now)

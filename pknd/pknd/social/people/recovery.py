@@ -1,0 +1,77 @@
+"""Recovery of the user's own state from the records that friends kept."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from pathlib import Path
+
+from pkn_protocol.control.status import Recovered
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.recovery import KIND
+from pknd.base import log
+from pknd.social.people.recovery_writer import WAIT_FOR_FRIENDS_MS
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.keys.secrets import end_recovery, is_recovering
+from pknd.storage.store.social.recovery import note_unknown_record, put_back_state, recovery_progress
+
+NEWER_MAY_COME_MS = 24 * 3_600_000
+"""Friends who were offline may hold a newer state than the one that came first. Only the author's secret
+opens it, so the secret stays for so long."""
+
+
+class Recovery:
+    """Recovery of keys and trust. Records of a newer state may come later, and take effect as well."""
+
+    def __init__(self, env: Environment, keys_folder: Path, people: People) -> None:
+        self._env = env
+        self._folder = keys_folder
+        self._people = people
+        self._lock = asyncio.Lock()
+
+    async def resume(self) -> None:
+        """Put back a state that is in the store already, as after a repair."""
+        await self._return()
+        await self.end_when_due()
+
+    async def arrived(self, records: Iterable[Record]) -> bool:
+        """Look for own recovery records in what a peer brought; return whether keys or trust came back."""
+        keys = self._env.keys
+        own = [record for record in records if record.kind == KIND and record.author == keys.author]
+        if not own:
+            return False
+        async with self._lock:
+            unknown = max((record.time for record in own if record.by == keys.device), default=None)
+            if unknown is not None:
+                await self._env.store.write(lambda db: note_unknown_record(db, unknown))
+            changed = await self._return()
+            if changed:
+                await self._people.refresh()
+                await self._people.admit_members()
+        return changed
+
+    async def end_when_due(self) -> None:
+        """Delete the author's secret from the disk a day after the last state came back."""
+        back = await self._env.store.read(recovery_progress)
+        is_due = back is not None and back.applied and self._env.now() >= back.came_back + NEWER_MAY_COME_MS
+        if is_due and is_recovering(self._folder):
+            await asyncio.to_thread(end_recovery, self._folder)
+
+    async def recovered(self) -> Recovered | None:
+        """Report a recovery of the last day, or one that is expected."""
+        back, now = await self._env.store.read(recovery_progress), self._env.now()
+        if back is None:
+            return None
+        if not back.applied:
+            return Recovered() if now < back.began + WAIT_FOR_FRIENDS_MS else None
+        until = back.came_back + NEWER_MAY_COME_MS
+        return Recovered(back.applied, until) if now < until else None
+
+    async def _return(self) -> bool:
+        env = self._env
+        keys = [key for key in (env.keys.device_key, env.keys.author_key) if key is not None]
+        changed = await env.store.write(lambda db: put_back_state(db, env.keys.author, keys, now=env.now()))
+        if changed:
+            log.event("people.returned")
+        return changed

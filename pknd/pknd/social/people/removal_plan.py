@@ -1,0 +1,131 @@
+"""Choice of the records that stay valid when an own device is removed."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import deque
+from dataclasses import dataclass, field
+
+from pkn_protocol.control.device_removal import RemoveDeviceRequest, SignedRecord
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import Cid, DeviceId, cid_text, did_key
+from pkn_protocol.records.model import (
+    ABOUT_KINDS,
+    ITEM_KINDS,
+    STANDING_KINDS,
+    Comment,
+    Item,
+    Profile,
+    Record,
+    Vouch,
+)
+from pkn_protocol.values import value_class
+from pknd.storage.keys.secrets import Keys
+from pknd.storage.store.records.removed_devices import remaining_ids
+from pknd.storage.store.social.own_settings import held_settings
+
+_SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
+_MOST_SHOWN = 20
+_TITLE_CHARS = 200
+
+
+@value_class
+class Cutoff:
+    """The latest date and the latest arrival of a record that stays valid, in ms since 1970; None: any."""
+
+    time: int | None
+    received: int | None
+
+    def keeps(self, time: int, received: int) -> bool:
+        return (self.time is None or time <= self.time) and (
+            self.received is None or received <= self.received
+        )
+
+
+@dataclass(slots=True)
+class Tally:
+    """The records of kinds that a user knows: their number, and those that arrived last."""
+
+    count: int = 0
+    last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MOST_SHOWN))
+
+    def add(self, record: Record, received: int) -> None:
+        if record.kind in _SHOWN_KINDS:
+            self.count += 1
+            title = _title(record)[:_TITLE_CHARS]
+            self.last.appendleft(SignedRecord(cid_text(record.id), record.kind, title, record.time, received))
+
+
+@dataclass(slots=True)
+class RemovalPlan:
+    """`remaining`: the ids to list, without those of earlier removals. `late`: how many of the `deleted` are
+    dated before the loss. `without_content`: how many current items among the `kept` lack theirs here."""
+
+    cutoff: Cutoff
+    remaining: set[Cid] = field(default_factory=set)
+    void: set[Cid] = field(default_factory=set)
+    kept: Tally = field(default_factory=Tally)
+    deleted: Tally = field(default_factory=Tally)
+    late: int = 0
+    without_content: int = 0
+
+
+def cutoff_of(request: RemoveDeviceRequest, *, added: int) -> Cutoff:
+    """A thief can date records back, but cannot make them arrive earlier. That helps only a machine which was
+    `added` before the loss."""
+    since = request.since
+    by_arrival = since is not None and added < since and not request.by_date
+    return Cutoff(since, since if by_arrival else request.as_of)
+
+
+def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
+    """Sort the held records of a device into those that stay valid and those that do not."""
+    plan, listed = RemovalPlan(cutoff), remaining_ids(db, keys.author, device)
+    lacking = set(
+        db.execute(
+            "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
+        )
+    )
+    rows = db.execute(
+        "SELECT rowid, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid AND +kind = 'sealed')"
+        " FROM record WHERE author = ? ORDER BY received, time",
+        (keys.author,),
+    )
+    for rowid, seal in rows:
+        block, received = db.execute(
+            "SELECT block, received FROM record WHERE rowid = ?", (rowid,)
+        ).fetchone()
+        if device not in block or (record := decode_record(block)).by != device:
+            continue
+        if record.id in listed or seal in listed or cutoff.keeps(record.time, received):
+            plan.kept.add(record, received)
+            plan.without_content += (rowid,) in lacking
+            # The sealed record stands for an item in it. A remark may be passed on without its seal.
+            if seal is None or not record.is_item:
+                plan.remaining.add(record.id)
+        else:
+            plan.void.add(record.id)
+            plan.deleted.add(record, received)
+            plan.late += (
+                record.kind in _SHOWN_KINDS and cutoff.time is not None and record.time <= cutoff.time
+            )
+    for cid, retraction, time, received in db.execute(
+        "SELECT id, retraction, time, received FROM erased_record"
+    ):
+        if retraction in plan.void and cutoff.keeps(time, received):
+            plan.remaining.add(cid)
+    for setting, _, received in held_settings(db).values():
+        if setting.record.by == device and cutoff.keeps(setting.record.time, received or 0):
+            plan.remaining.add(setting.record.id)
+    plan.remaining -= listed
+    return plan
+
+
+def _title(record: Record) -> str:
+    match record.body:
+        case Item(title=text) | Comment(text=text) | Profile(name=text):
+            return text
+        case Vouch(person=person):
+            return did_key(person)
+        case _:
+            return ""

@@ -1,0 +1,321 @@
+"""People as the control API has them: who is known, whom the user trusts, blocks, vouches for."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import People as PeopleShape
+from pkn_protocol.control.people import Person, Readable, Trust
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.model import Record, Vouch
+from pkn_protocol.records.rosters import name_in
+from pknd.base.errors import DomainError
+from pknd.social.people.earlier_items import tell_newest, trust_ended
+from pknd.social.people.petnames import checked_petname, free_names, take_free_names
+from pknd.social.people.readable_items import readable
+from pknd.social.people.record_writer import RecordWriter
+from pknd.social.people.references import begins_a_key, find_person
+from pknd.social.trust.circles import (
+    TRUSTED,
+    current_epoch,
+    known_epoch,
+    members_changed,
+    write_grants,
+)
+from pknd.social.trust.named_circles import admit_devices, forked_circles, merge_circles, remove_from_circles
+from pknd.social.trust.renewal import renew_circles, renewals_due
+from pknd.social.trust.view import PeopleView, read_view
+from pknd.storage.environment import Environment
+from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.records.lookup import items_by_author
+from pknd.storage.store.records.relayed import name_passed_on
+from pknd.storage.store.records.removal import remove_author
+from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.social.circles import epochs_of
+from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.people import (
+    choose_petname,
+    current_vouch,
+    devices_of,
+    forget_opinion,
+    holder_of_petname,
+    known_authors,
+    set_opinion,
+    withdraw_opinion,
+)
+
+
+class People:
+    """Holds the current view; `changed` is awaited after each change, with the view already new."""
+
+    def __init__(self, env: Environment, *, max_disk: Callable[[], int]) -> None:
+        self._env = env
+        self._max_disk = max_disk
+        self._publisher: RecordWriter | None = None
+        self._changed: Callable[[], Awaitable[None]] | None = None
+        self._online: Callable[[], frozenset[AuthorId]] = frozenset
+        self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
+
+    def wire(
+        self,
+        publisher: RecordWriter,
+        *,
+        changed: Callable[[], Awaitable[None]],
+        online: Callable[[], frozenset[AuthorId]],
+    ) -> None:
+        """Join what needs this service itself; called once, by the daemon."""
+        self._publisher, self._changed, self._online = publisher, changed, online
+
+    async def refresh(self) -> None:
+        """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
+        me, ceiling = self._env.keys.author, self._max_disk()
+        before = self.view.near
+        grants: list[Record] = []
+        if await self._env.store.read(lambda db: renewals_due(db, self._env)):
+            grants = await self._env.store.write(lambda db: renew_circles(db, self._env))
+        if await self._env.store.read(
+            lambda db: forked_circles(db, me) and not removed_at(db, me, self._env.keys.device)
+        ):
+            grants += await self._env.store.write(lambda db: merge_circles(db, self._env))
+        view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
+        if await self._env.store.read(lambda db: free_names(db, view)):
+            now = self._env.now()
+            await self._env.store.write(lambda db: take_free_names(db, view, now=now))
+            view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
+        self.view = view
+        if grants and self._publisher is not None:
+            self._publisher.announce_wire(grants)
+        if view.near != before:
+            # Whose versions of others' pages count has changed with it.
+            await self._env.store.write(lambda db: set_near(db, view.near))
+
+    async def people(self, *, counted: bool = True) -> PeopleShape:
+        view, online = self.view, self._online()
+
+        def work(db: sqlite3.Connection) -> PeopleShape:
+            counts, seen = items_by_author(db) if counted else {}, _last_seen(db)
+            everybody = {*known_authors(db), view.me}
+            ordered = sorted(everybody, key=lambda a: (view.distances.get(a, 9), view.name(a)[0], a))
+            return PeopleShape(tuple(_person(db, a, view, online, counts.get(a, 0), seen) for a in ordered))
+
+        return await self._env.store.read(work)
+
+    async def person(self, ref: str) -> Person:
+        return await self._shown(await self._found(ref))
+
+    async def readable(self) -> Readable:
+        """The user's items that a trusted person can read."""
+        me, now = self._env.keys.author, self._env.now()
+        return await self._env.store.read(lambda db: readable(db, me, now=now))
+
+    async def trust(
+        self, ref: str, *, petname: str | None, along: Callable[[sqlite3.Connection], None] | None = None
+    ) -> Person:
+        """Trust a person; without a petname they keep the one that they have. `along` is done in the same
+        transaction.
+        """
+        author = await self._found(ref)
+        self._not_me(author, "trust")
+        name = checked_petname(petname)
+        kept = name if name is not None else self.view.petname(author)
+        trusted_before = self.view.trust(author) is Trust.TRUSTED
+
+        def work(db: sqlite3.Connection) -> int:
+            if name is not None and begins_a_key(db, name, self.view.me):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{name!r} is the beginning of somebody's key",
+                    "choose another petname",
+                )
+            holder = None if kept is None else holder_of_petname(db, kept)
+            if holder is not None and holder != author:
+                if self.view.trust(holder) is not Trust.NONE:
+                    raise DomainError(
+                        ErrorCode.CONFLICT,
+                        f"the petname {kept!r} already belongs to somebody else",
+                        "choose another petname",
+                    )
+                # All that was left of somebody: perhaps the wrong key was trusted first.
+                forget_opinion(db, holder)
+            ended = trust_ended(db, author)
+            set_opinion(db, author, Trust.TRUSTED, kept, self._env.now())
+            if name is not None:
+                choose_petname(db, author, name)
+            if along is not None:
+                along(db)
+            return ended
+
+        ended = await self._env.store.write(work)
+        await self.refresh()
+        await self.admit_members()
+        if not trusted_before:
+            # After the refresh: what arrives is judged by the view of that moment.
+            now = self._env.now()
+            await self._env.store.write(lambda db: tell_newest(db, author, after=ended, now=now))
+        await self._tell()
+        return await self._shown(author)
+
+    async def untrust(self, ref: str) -> Person:
+        author = await self._found(ref)
+        self._not_me(author, "untrust")
+        if (trust := self.view.trust(author)) is not Trust.TRUSTED:
+            blocked = trust is Trust.BLOCKED
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{self.view.name(author)[0]} is not trusted" + (" but blocked" if blocked else ""),
+                NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}) if blocked else "",
+            )
+
+        def work(db: sqlite3.Connection) -> None:
+            withdraw_opinion(db, author, self._env.now())
+            members_changed(db, self._env)
+
+        withdrawn = await self._write_with_vouch(author, work)
+        await self.refresh()
+        await self._tell()
+        return replace(await self._shown(author), vouch_withdrawn=withdrawn)
+
+    async def block(self, ref: str) -> Person:
+        author = await self._found(ref)
+        self._not_me(author, "block")
+        petname = self.view.petname(author)
+        grants: list[Record] = []
+
+        def work(db: sqlite3.Connection) -> None:
+            set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
+            members_changed(db, self._env)
+            # Other members would go on giving them what the user writes there.
+            grants[:] = remove_from_circles(db, self._env, author)
+            # What they claim of themselves stays, so that the list of blocked people can be read.
+            remove_author(db, author, keep_standing=True)
+
+        withdrawn = await self._write_with_vouch(author, work)
+        await self.circles_changed(grants)
+        return replace(await self._shown(author), vouch_withdrawn=withdrawn)
+
+    async def unblock(self, ref: str) -> Person:
+        author = await self._found(ref)
+        if self.view.trust(author) is not Trust.BLOCKED:
+            raise DomainError(ErrorCode.CONFLICT, f"{self.view.name(author)[0]} is not blocked")
+        await self._env.store.write(lambda db: withdraw_opinion(db, author, self._env.now()))
+        await self.refresh()
+        await self._tell()
+        return await self._shown(author)
+
+    async def vouch(self, ref: str, *, withdraw: bool) -> Person:
+        author = await self._found(ref)
+        self._not_me(author, "vouch for")
+        if not withdraw and self.view.trust(author) is not Trust.TRUSTED:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"you do not trust {self.view.name(author)[0]} yourself",
+                NextStep(Step.TRUST_PERSON, {"person": did_key(author)}),
+            )
+        me = self._env.keys.author
+        before = await self._env.store.read(lambda db: current_vouch(db, me, author))
+        if self._publisher is not None:
+            await self._publisher.write_record(
+                "vouch", Vouch(author, not withdraw), replaces=() if before is None else (before,)
+            )
+        await self.refresh()
+        return await self._shown(author)
+
+    async def _write_with_vouch(self, author: AuthorId, work: Callable[[sqlite3.Connection], None]) -> bool:
+        """Do `work`, and take back in one with it what we vouch for somebody; whether we did vouch.
+
+        Others would go on counting them at distance 2 for our sake, though we trust them no longer.
+        """
+        me = self._env.keys.author
+        if self._publisher is None or author not in self.view.vouches.get(me, frozenset()):
+            await self._env.store.write(work)
+            return False
+        before = await self._env.store.read(lambda db: current_vouch(db, me, author))
+        replaces = () if before is None else (before,)
+        await self._publisher.write_record("vouch", Vouch(author, False), replaces=replaces, along=work)
+        return True
+
+    async def admit_members(self, circle: str = TRUSTED) -> None:
+        """Give a circle's current key to all devices that its members have now.
+
+        An epoch begins if there is none, so that a new member gets the keys of earlier items at once, and
+        learns that the user trusts them.
+        """
+        env, members = self._env, self.view.readers(circle)
+
+        def work(db: sqlite3.Connection) -> list[Record]:
+            if name_in(circle) is not None:
+                return admit_devices(db, env, circle)
+            if known_epoch(db, env.keys.author, circle) is None:
+                return current_epoch(db, env, circle, members)[1]
+            return write_grants(db, env, circle, members)
+
+        grants = await env.store.write(work)
+        if grants and self._publisher is not None:
+            self._publisher.announce_wire(grants)
+
+    async def circles_changed(self, grants: Sequence[Record]) -> None:
+        """Take note of new rosters and choices of named circles; give the grants to members."""
+        await self.refresh()
+        if grants and self._publisher is not None:
+            self._publisher.announce_wire(grants)
+        await self._tell()
+
+    async def _found(self, ref: str) -> AuthorId:
+        view = self.view
+        return await self._env.store.read(lambda db: find_person(db, view, ref))
+
+    async def _shown(self, author: AuthorId) -> Person:
+        view, online = self.view, self._online()
+        return await self._env.store.read(
+            lambda db: _person(db, author, view, online, items_by_author(db).get(author, 0), _last_seen(db))
+        )
+
+    async def _tell(self) -> None:
+        if self._changed is not None:
+            await self._changed()
+
+    def _not_me(self, author: AuthorId, verb: str) -> None:
+        if author == self._env.keys.author:
+            raise DomainError(ErrorCode.CONFLICT, f"you cannot {verb} yourself")
+
+
+def _last_seen(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """When a device of each person was connected last."""
+    seen: dict[AuthorId, int] = {}
+    for row in peers(db):
+        if row.author is not None and row.last_seen is not None:
+            seen[row.author] = max(row.last_seen, seen.get(row.author, 0))
+    return seen
+
+
+def _person(
+    db: sqlite3.Connection,
+    author: AuthorId,
+    view: PeopleView,
+    online: frozenset[AuthorId],
+    items: int,
+    seen: Mapping[AuthorId, int],
+) -> Person:
+    return Person(
+        id=did_key(author),
+        name=view.names.get(author) or name_passed_on(db, author),
+        petname=view.petname(author),
+        trust=view.trust(author),
+        distance=view.distances.get(author),
+        fingerprint=fingerprint(author),
+        items=items,
+        devices=len(devices_of(db, author)),
+        online=author in online or author == view.me,
+        last_seen=seen.get(author),
+        vouched=author in view.vouches.get(view.me, frozenset()),
+        vouched_by=tuple(
+            did_key(other) for other in sorted(view.trusted) if author in view.vouches.get(other, frozenset())
+        ),
+        doubted=author in view.doubted,
+        granted=author != view.me and bool(epochs_of(db, author, TRUSTED)),
+    )

@@ -1,0 +1,175 @@
+"""Audiences in the user's words: `trusted`, the name of a circle, or a person."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.circles import circle_of_one, only_member
+from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
+from pkn_protocol.records.rosters import NamedCircle, name_in
+from pknd.base.errors import DomainError
+from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.view import PeopleView
+
+AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
+_WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
+_ME = ("me", "self", "you")
+RESERVED = frozenset({*AUDIENCES, *_ME, "sealed", "everybody"})
+"""Words that never stand for a circle or a person, whatever others call theirs or themselves."""
+_LEAST_CHARS = 8
+_OWNER_CHARS = 14
+_USE = "use trusted, public, private, a circle or a person"
+
+
+def width(audience: str) -> int:
+    """The place of an audience from narrow to wide: private, a circle or a person, trusted, public."""
+    return _WIDTHS.get(audience, 1)
+
+
+def is_within(audience: str, most: str) -> bool:
+    """Whether nobody can read something for `audience` who cannot read what is for `most`, whoever is in the
+    circles."""
+    return audience in (most, PRIVATE) or most == PUBLIC
+
+
+def audience_of(asked: str | None, in_text: str | None, default: str) -> str:
+    """Choose the audience of an item: the requested or default one, unless the text itself names fewer
+    readers. Where text and request name different people, the item is private.
+
+    Raises:
+        DomainError: an audience that does not exist.
+    """
+    for name, code in ((asked, ErrorCode.BAD_REQUEST), (in_text, ErrorCode.NOT_CAPTURED)):
+        if name is not None and not _is_audience(name):
+            raise DomainError(code, f"there is no audience {name!r}", _USE)
+    wished = asked or in_text or default
+    if in_text is None or in_text == wished or width(in_text) > width(wished):
+        return wished
+    return in_text if width(in_text) < width(wished) else PRIVATE
+
+
+def _is_audience(name: str) -> bool:
+    return name in AUDIENCES or name_in(name) is not None or only_member(name) is not None
+
+
+def find_audience(view: PeopleView, typed: str) -> str:
+    """Find the audience that a user named.
+
+    Raises:
+        DomainError: there is no such circle or person, or there are several.
+    """
+    text = " ".join(typed.split())
+    if text in AUDIENCES or text in view.circles:
+        return text
+    if text.lower() in _ME:
+        return PRIVATE
+    circles = circles_called(view.circles, view, text)
+    person = _person(view, text)
+    if len(circles) + (person is not None) > 1:
+        ways = [circle_label(view, circle) for circle in circles]
+        raise DomainError(
+            ErrorCode.AMBIGUOUS,
+            f"{text!r} is a circle and a person"
+            if person is not None
+            else f"{len(circles)} circles match {text!r}",
+            "type " + " or ".join([*ways, *([] if person is None else ["the person's key"])]),
+            () if person is None else (Candidate(did_key(person), view.name(person)[0]),),
+        )
+    if circles:
+        return circles[0].id
+    if person is None:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"there is no audience {text!r}",
+            "join that circle first" if circles_called(view.offered, view, text) else _USE,
+        )
+    return PRIVATE if person == view.me else circle_of_one(person)
+
+
+def circles_called(known: Mapping[str, NamedCircle], view: PeopleView, typed: str) -> list[NamedCircle]:
+    """The circles that a name can mean; an own one before those of others."""
+    owner, _, name = typed.rpartition("/")
+    found = [circle for circle in known.values() if circle.name.casefold() == name.casefold()]
+    if owner:
+        return [one for one in found if _owner_name(view, one).casefold() == owner.casefold()]
+    own = [circle for circle in found if circle.owner == view.me]
+    return own or found
+
+
+def find_circle(view: PeopleView, typed: str, known: Mapping[str, NamedCircle] | None = None) -> NamedCircle:
+    """Find the one circle that a name means, of those that the user is in or of `known` ones.
+
+    Raises:
+        DomainError: there is none, or there are several.
+    """
+    found = circles_called(view.circles if known is None else known, view, " ".join(typed.split()))
+    if len(found) == 1:
+        return found[0]
+    if found:
+        names = " or ".join(full_circle_name(view, one) for one in found)
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} circles match {typed!r}", f"type {names}")
+    raise DomainError(ErrorCode.NO_SUCH_CIRCLE, f"no circle matches {typed!r}", NextStep(Step.LIST_CIRCLES))
+
+
+def audience_label(view: PeopleView, audience: str) -> str:
+    """An audience as the user can type it."""
+    if audience in AUDIENCES:
+        return audience
+    circle = view.circles.get(audience) or view.offered.get(audience)
+    if circle is not None:
+        return circle_label(view, circle)
+    if (member := only_member(audience)) is not None:
+        if member == view.me:
+            return "me"
+        name: str | None = view.name(member)[0]
+    else:
+        name = name_in(audience)
+    # Faces decide by the label, and would take the item of a person called "public" for a public one.
+    return (
+        audience
+        if name is None or name.casefold() in RESERVED or circles_called(view.circles, view, name)
+        else name
+    )
+
+
+def circle_label(view: PeopleView, circle: NamedCircle) -> str:
+    """A circle's name, behind its owner's where the name alone means something else."""
+    meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)
+    if (
+        len(meant) == 1
+        and meant[0].id == circle.id
+        and circle.name.casefold() not in RESERVED
+        and _person(view, circle.name) is None
+    ):
+        return circle.name
+    return full_circle_name(view, circle)
+
+
+def full_circle_name(view: PeopleView, circle: NamedCircle) -> str:
+    """A circle's name behind its owner's."""
+    return f"{_owner_name(view, circle)}/{circle.name}"
+
+
+def _owner_name(view: PeopleView, circle: NamedCircle) -> str:
+    if circle.owner == view.me:
+        return "me"
+    # A claimed name may be anybody's.
+    return view.petname(circle.owner) or did_key(circle.owner).removeprefix("did:key:")[:_OWNER_CHARS]
+
+
+def _person(view: PeopleView, text: str) -> AuthorId | None:
+    """The person with this petname or key."""
+    for author, opinion in view.opinions.items():
+        if opinion.petname is not None and opinion.petname.casefold() == text.casefold():
+            return author
+    start = text.removeprefix("did:key:")
+    if start == text and not text.startswith("z6Mk"):
+        return None
+    try:
+        return parse_did_key(f"did:key:{start}")
+    except BadId:
+        known = {*view.opinions, *view.names, *view.distances}
+        found = [one for one in known if did_key(one).removeprefix("did:key:").startswith(start)]
+        return found[0] if len(found) == 1 and len(start) >= _LEAST_CHARS else None

@@ -1,0 +1,131 @@
+"""One's own circles: the epoch that is published under, and the grants that admit its members."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.circles import CIRCLE_FIELD, EpochKey, grant_bodies, grant_boxes
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Record
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
+from pknd.storage.store.social.people import devices_of, opinions
+
+TRUSTED = "trusted"
+PRIVATE = "private"
+PUBLIC = "public"
+
+
+def known_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochKey | None:
+    """The epoch to publish under, where one is begun and its members are still the same."""
+    known = epochs_of(db, author, circle)
+    return known[0].key if known and known[0].current else None
+
+
+def current_epoch(
+    db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
+) -> tuple[EpochKey, list[Record]]:
+    """The epoch to publish under, begun now if the members have changed; and the grants that were written."""
+    known = known_epoch(db, env.keys.author, circle)
+    if known is not None:
+        return known, []
+    epoch = begin_epoch(db, env, circle)
+    return epoch, write_grants(db, env, circle, members)
+
+
+def begin_epoch(db: sqlite3.Connection, env: Environment, circle: str) -> EpochKey:
+    """Make a new key; what is published from now on is under it."""
+    epoch = EpochKey(env.random_bytes(KEY_BYTES))
+    add_epoch(db, epoch, env.keys.author, circle, now=env.now(), current=True)
+    return epoch
+
+
+def write_grants(
+    db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
+) -> list[Record]:
+    """Grants of the current epoch for the devices that its members have now; none where there was no epoch.
+
+    Written when an epoch begins, when somebody is added, and when a member's device becomes known. If the
+    last epoch has ended, the next one begins: who is added then may read what was published before.
+    """
+    known = epochs_of(db, env.keys.author, circle)
+    if not known:
+        return []
+    if not known[0].current:
+        begin_epoch(db, env, circle)
+        known = epochs_of(db, env.keys.author, circle)
+    if circle == TRUSTED:
+        # The caller's list may be a moment older than the store.
+        members = set(members) - {author for author, one in opinions(db).items() if one.trust != TRUSTED}
+    earlier = [epoch.key for epoch in known[1:]]
+    extra: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
+    return sign_grants(db, env, known[0].key, members, earlier=earlier, extra=extra)
+
+
+def sign_grants(
+    db: sqlite3.Connection,
+    env: Environment,
+    epoch: EpochKey,
+    members: Collection[AuthorId],
+    *,
+    earlier: list[EpochKey],
+    extra: dict[str, Value],
+    not_before: int = 0,
+) -> list[Record]:
+    """Sign and store grants of an own epoch; `extra` fields say whose they are. `not_before` in ms."""
+    devices = member_devices(db, env, members)
+    bodies = grant_bodies(
+        epoch,
+        members=devices,
+        earlier=earlier,
+        seeds=env.random_bytes(KEY_BYTES * grant_boxes(len(devices))),
+        nonce=env.random_bytes(NONCE_BYTES),
+    )
+    replaced = tuple(grant.id for grant in latest_grants(db, env.keys.author, epoch.tag))[-REPLACES:]
+    now = env.now()
+    records = [
+        sign_record(
+            author=env.keys.author,
+            key=env.keys.device_key,
+            time=max(now, not_before),
+            kind="grant",
+            body=body,
+            replaces=replaced,
+            extra=extra,
+        )
+        for body in bodies
+    ]
+    for record in records:
+        ingest(db, record, now=now)
+    db.execute(
+        "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
+        (_granted_key(epoch.tag), b"".join(devices)),
+    )
+    return records
+
+
+def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
+    """The devices that an epoch's latest grants were made for."""
+    row = db.execute("SELECT value FROM setting WHERE key = ?", (_granted_key(tag),)).fetchone()
+    data = row[0] if row is not None else b""
+    return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
+
+
+def _granted_key(tag: bytes) -> str:
+    return f"granted:{tag.hex()}"
+
+
+def member_devices(db: sqlite3.Connection, env: Environment, members: Collection[AuthorId]) -> list[DeviceId]:
+    """The devices of the members and of oneself, in a steady order."""
+    return sorted({device for author in {*members, env.keys.author} for device in devices_of(db, author)})
+
+
+def members_changed(db: sqlite3.Connection, env: Environment) -> None:
+    """Somebody lost the user's trust: what is published from now on is under a new key."""
+    end_epoch(db, env.keys.author, TRUSTED)

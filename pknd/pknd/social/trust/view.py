@@ -1,0 +1,148 @@
+"""The people around the user, as one immutable snapshot: trust, distance, names, quotas."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Mapping
+from dataclasses import field
+from typing import Protocol
+
+from pkn_protocol.control.people import Trust
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
+from pkn_protocol.records.rosters import NamedCircle, named_circles
+from pkn_protocol.trust.graph import distances, introducers, weights
+from pkn_protocol.trust.quotas import Quota, author_quotas
+from pkn_protocol.values import value_class
+from pknd.social.trust.circles import TRUSTED
+from pknd.storage.store.index.doubted_authors import all_doubted
+from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.social.circles import choices_of_circles, rosters
+from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
+
+
+@value_class
+class PeopleView:
+    """Made anew whenever trust, a vouch or a profile changes; read by everybody, changed by nobody."""
+
+    me: AuthorId
+    opinions: Mapping[AuthorId, Opinion]
+    names: Mapping[AuthorId, str]
+    distances: Mapping[AuthorId, int]
+    vouches: Mapping[AuthorId, frozenset[AuthorId]]
+    quotas: Mapping[AuthorId, Quota]
+    weights: Mapping[AuthorId, float]
+    doubted: frozenset[AuthorId] = frozenset()
+    """Those whose sketches are not believed."""
+    introducers: Mapping[AuthorId, AuthorId] = field(default_factory=dict)
+    """The trusted person through whom each other one is near."""
+    circles: Mapping[str, NamedCircle] = field(default_factory=dict)
+    """The named circles that the user is in, by `audience`."""
+    offered: Mapping[str, NamedCircle] = field(default_factory=dict)
+    """Circles that the user has left, or was added to by somebody whom they do not trust."""
+    removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
+    """Devices that their authors have removed."""
+    joined: frozenset[str] = frozenset()
+    """The circles that the user is in by an act of their own."""
+    chosen: Mapping[AuthorId, str] = field(default_factory=dict)
+    """The petnames that the user typed."""
+
+    def trust(self, author: AuthorId) -> Trust:
+        if author == self.me:
+            return Trust.SELF
+        opinion = self.opinions.get(author)
+        return Trust.NONE if opinion is None else Trust(opinion.trust)
+
+    def petname(self, author: AuthorId) -> str | None:
+        opinion = self.opinions.get(author)
+        return None if opinion is None else opinion.petname
+
+    def name(self, author: AuthorId) -> tuple[str, bool]:
+        """What to call somebody, and whether that is only claimed; the key's beginning where nothing is."""
+        petname = self.petname(author)
+        if petname is not None:
+            return petname, False
+        claimed = self.names.get(author)
+        if claimed is None:
+            return did_key(author)[8:20], False
+        return claimed, author != self.me
+
+    @property
+    def trusted(self) -> frozenset[AuthorId]:
+        return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.TRUSTED)
+
+    @property
+    def blocked(self) -> frozenset[AuthorId]:
+        return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.BLOCKED)
+
+    def readers(self, audience: str) -> frozenset[AuthorId]:
+        """The people beside the user who can read what is published for an audience that is not public."""
+        if audience == TRUSTED:
+            return self.trusted
+        if (circle := self.circles.get(audience)) is not None:
+            return circle.people - {self.me}
+        member = only_member(audience)
+        return frozenset() if member is None else frozenset({member}) - {self.me}
+
+    @property
+    def companions(self) -> frozenset[AuthorId]:
+        """The people who are in a circle with the user, and not within the horizon."""
+        people = {person for circle in self.circles.values() for person in circle.people}
+        return frozenset(people - self.distances.keys() - self.blocked)
+
+    @property
+    def neighbours(self) -> frozenset[AuthorId]:
+        """Everybody whose machines this one seeks out, and whose records it keeps."""
+        return self.near | self.companions
+
+    @property
+    def near(self) -> frozenset[AuthorId]:
+        """Everybody within the horizon, oneself included."""
+        return frozenset(self.distances)
+
+
+class CurrentView(Protocol):
+    """Holder of the view as it is now. The people service is one."""
+
+    @property
+    def view(self) -> PeopleView: ...
+
+
+def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleView:
+    """The snapshot as the store has it now."""
+    held = opinions(db)
+    trusted = {author for author, opinion in held.items() if opinion.trust == Trust.TRUSTED}
+    blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
+    given = vouches(db)
+    near = distances(me, trusted, blocked, given)
+    mine, offered = _circles(db, me, trusted)
+    return PeopleView(
+        me=me,
+        opinions=held,
+        names=claimed_names(db),
+        distances=near,
+        vouches=given,
+        quotas=author_quotas(me, trusted, blocked, given, max_disk=max_disk),
+        weights=weights(me, trusted, blocked, given),
+        doubted=all_doubted(db),
+        introducers=introducers(near, given),
+        circles=mine,
+        offered=offered,
+        removed=removed_devices(db),
+        joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
+        chosen=chosen_petnames(db),
+    )
+
+
+def _circles(
+    db: sqlite3.Connection, me: AuthorId, trusted: Collection[AuthorId]
+) -> tuple[dict[str, NamedCircle], dict[str, NamedCircle]]:
+    """The named circles that the user is in, and the others that they could be in."""
+    mine: dict[str, NamedCircle] = {}
+    offered: dict[str, NamedCircle] = {}
+    choices = choices_of_circles(db)
+    for name, circle in named_circles(rosters(db)).items():
+        if me in circle.people:
+            is_in = choices.get(name, circle.owner in trusted or circle.owner == me)
+            (mine if is_in else offered)[name] = circle
+    return mine, offered

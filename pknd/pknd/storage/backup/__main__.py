@@ -1,0 +1,141 @@
+"""`python -m pknd.storage.backup`: program behind `pkn backup`, `pkn restore` and nightly backups.
+
+Prints one JSON object a line: progress, and last the result or the error. A secret comes on standard input.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import sqlite3
+import sys
+import time
+from dataclasses import asdict
+from pathlib import Path
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import NextStep, Step
+from pknd.base import log
+from pknd.base.advice import in_words
+from pknd.base.errors import DomainError
+from pknd.base.log import LogFormat
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
+from pknd.storage.backup.restore import restore
+from pknd.storage.backup.rotation import add_backup
+from pknd.storage.home import Home, home_folder, open_home
+from pknd.storage.keys.secrets import known_author, remove_backup_passphrase, write_backup_passphrase
+from pknd.storage.store.engine.lock import HomeLock
+
+_PROGRESS_EVERY_S = 0.2
+_MOST_SECRET = 4096
+_LEAST_PASSPHRASE = 8
+
+
+def main() -> int:
+    """Do what the arguments say; the exit status is 1 after an error."""
+    given = _parser().parse_args()
+    os.umask(0o077)
+    log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
+    folder = home_folder(given.home)
+    try:
+        if given.act == "restore":
+            _say("result", _restore(open_home(folder), given))
+        elif given.act == "add":
+            # The daemon runs this while the user may be working.
+            os.nice(10)
+            added = add_backup(
+                Home(folder), Path(given.file), now=_now(), random_bytes=os.urandom, progress=_Progress()
+            )
+            _say("result", asdict(added))
+        elif given.act == "make":
+            made = make_backup(
+                Home(folder),
+                Path(given.file),
+                with_files=not given.without_files,
+                now=_now(),
+                random_bytes=os.urandom,
+                progress=_Progress(),
+            )
+            _say("result", asdict(made))
+        else:
+            _say("result", {"passphrase": _set_passphrase(Home(folder))})
+    except (DomainError, OSError, sqlite3.Error) as error:
+        _say("error", _told(error))
+        return 1
+    return 0
+
+
+def _restore(home: Home, given: argparse.Namespace) -> dict[str, object]:
+    secret = sys.stdin.read(_MOST_SECRET)
+    lock = HomeLock(home.folder)
+    try:
+        done = restore(
+            home, Path(given.file), secret=secret, replace=given.replace, now=_now(), progress=_Progress()
+        )
+    finally:
+        lock.release()
+    return asdict(done)
+
+
+def _set_passphrase(home: Home) -> bool:
+    """Whether there is one now; an empty one takes it away."""
+    if known_author(home.keys) is None:
+        raise DomainError(
+            "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
+        )
+    passphrase = sys.stdin.read(_MOST_SECRET).strip("\r\n")
+    if not passphrase:
+        remove_backup_passphrase(home.keys)
+        return False
+    if len(passphrase) < _LEAST_PASSPHRASE:
+        raise DomainError(
+            "bad-request",
+            f"a passphrase has at least {_LEAST_PASSPHRASE} characters",
+            "several words are best",
+        )
+    salt = os.urandom(SALT_BYTES)
+    write_backup_passphrase(home.keys, salt, passphrase_key(passphrase, salt).public)
+    return True
+
+
+class _Progress:
+    def __init__(self) -> None:
+        self._next = 0.0
+
+    def __call__(self, done: int, total: int, what: str) -> None:
+        if time.monotonic() >= self._next:
+            self._next = time.monotonic() + _PROGRESS_EVERY_S
+            _say("progress", {"done": done, "total": total, "what": what})
+
+
+def _told(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
+    if isinstance(error, DomainError):
+        return {"code": error.code, "message": error.message, "hint": in_words(error.hint)}
+    if isinstance(error, sqlite3.Error):
+        return {"code": "system", "message": f"the database cannot be read: {error}", "hint": "try again"}
+    name = f"{error.filename}: " if error.filename is not None else ""
+    return {"code": "system", "message": f"{name}{error.strerror}", "hint": "check its owner and free space"}
+
+
+def _say(event: str, content: object) -> None:
+    print(json.dumps({event: content}), flush=True)
+
+
+def _now() -> int:
+    return int(time.time() * 1000)
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="python -m pknd.storage.backup", allow_abbrev=False)
+    parser.add_argument("act", choices=["make", "add", "restore", "passphrase"])
+    parser.add_argument("--home")
+    parser.add_argument("--file")
+    parser.add_argument("--without-files", action="store_true")
+    parser.add_argument("--replace", action="store_true")
+    return parser
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,231 @@
+"""The file of a backup: a header that names who can open it, then an encrypted stream (SPEC, On disk)."""
+
+from __future__ import annotations
+
+import io
+import unicodedata
+from collections.abc import Callable
+from hashlib import blake2b
+from typing import IO, TYPE_CHECKING
+
+import nacl.bindings
+import nacl.exceptions
+import nacl.pwhash
+
+from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES
+from pkn_protocol.records.cbor import BadEncoding, Value, decode, encode
+from pkn_protocol.records.circles import seal_box
+from pkn_protocol.records.codec import decode_record, verify_record
+from pkn_protocol.records.fields import Fields, RecordError
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.limits import RECORD_BYTES, TIME_MOST
+from pkn_protocol.records.model import Device
+from pkn_protocol.records.signing import SIGNATURE_BYTES, Ed25519Key, SigningKey, verify
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer, WriteableBuffer
+
+MAGIC = b"pkn backup 1\n"
+FRAME_BYTES = 256 * 1024
+"""Of the plaintext; only the last frame may be shorter."""
+SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES
+_DOMAIN = b"pkn backup v1\n"
+_LENGTH_BYTES = 4
+_MOST_HEADER_BYTES = 2 * RECORD_BYTES
+_MOST_READERS = 2
+_STREAM = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
+_MORE = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
+_FINAL = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
+_OVERHEAD = nacl.bindings.crypto_secretstream_xchacha20poly1305_ABYTES
+_START_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_HEADERBYTES
+
+
+class BackupDamaged(DomainError):
+    def __init__(self, problem: str) -> None:
+        super().__init__("backup-damaged", f"this backup cannot be used: {problem}", "use another one")
+
+
+@value_class
+class Header:
+    """`boxes` hold the stream's key for the author and, with `salt`, for a passphrase."""
+
+    author: AuthorId
+    time: int
+    boxes: tuple[bytes, ...]
+    salt: bytes | None
+    signed: bytes
+    """The encoding of the header, which belongs to each frame."""
+
+    def key_for(self, reader: Ed25519Key) -> bytes | None:
+        return next((key for box in self.boxes if (key := reader.open_box(box)) is not None), None)
+
+
+def passphrase_key(passphrase: str, salt: bytes) -> Ed25519Key:
+    """The key pair of a passphrase (Argon2id); takes about a second and 256 MiB, as guessing shall."""
+    given = unicodedata.normalize("NFKC", passphrase).encode()
+    seed = nacl.pwhash.argon2id.kdf(
+        KEY_BYTES,
+        given,
+        salt,
+        opslimit=nacl.pwhash.argon2id.OPSLIMIT_MODERATE,
+        memlimit=nacl.pwhash.argon2id.MEMLIMIT_MODERATE,
+    )
+    return Ed25519Key.from_seed(bytes(seed))
+
+
+class SealingWriter(io.RawIOBase):
+    """Writes a backup's header, then encrypts what it is given; `close` ends the stream."""
+
+    def __init__(
+        self,
+        file: IO[bytes],
+        *,
+        author: AuthorId,
+        device_record: bytes,
+        device_key: SigningKey,
+        time: int,
+        passphrase: tuple[bytes, bytes] | None,
+        random_bytes: Callable[[int], bytes],
+    ) -> None:
+        """`passphrase`: salt and public key."""
+        self._file = file
+        self.key = random_bytes(KEY_BYTES)
+        readers = [DeviceId(author)] + ([] if passphrase is None else [DeviceId(passphrase[1])])
+        fields: dict[str, Value] = {
+            "author": author,
+            "time": time,
+            "keys": b"".join(seal_box(self.key, reader, random_bytes(KEY_BYTES)) for reader in readers),
+            "device": device_record,
+        }
+        if passphrase is not None:
+            fields["salt"] = passphrase[0]
+        # Boxes can be made by anybody: only a device of the author can sign for what is in this stream.
+        fields["sig"] = device_key.sign(_signed(encode(fields), self.key))
+        header = encode(fields)
+        self._header = _digest(header)
+        self._state = _STREAM()
+        start = nacl.bindings.crypto_secretstream_xchacha20poly1305_init_push(self._state, self.key)
+        file.write(MAGIC + len(header).to_bytes(_LENGTH_BYTES, "big") + header + bytes(start))
+        self._buffer = bytearray()
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: ReadableBuffer, /) -> int:
+        count = memoryview(data).nbytes
+        self._buffer += data
+        while len(self._buffer) > FRAME_BYTES:
+            self._push(bytes(self._buffer[:FRAME_BYTES]), _MORE)
+            del self._buffer[:FRAME_BYTES]
+        return count
+
+    def finish(self) -> None:
+        """End the stream: a file without its end is refused."""
+        self._push(bytes(self._buffer), _FINAL)
+        self._buffer.clear()
+
+    def _push(self, frame: bytes, tag: int) -> None:
+        self._file.write(
+            nacl.bindings.crypto_secretstream_xchacha20poly1305_push(self._state, frame, self._header, tag)
+        )
+
+
+class OpeningReader(io.RawIOBase):
+    """Decrypts a backup's stream; each frame is checked before any of it is given."""
+
+    def __init__(self, file: IO[bytes], header: Header, key: bytes) -> None:
+        self._file = file
+        self._header = _digest(header.signed)
+        self._state = _STREAM()
+        start = file.read(_START_BYTES)
+        if len(start) != _START_BYTES:
+            raise BackupDamaged("it is cut short")
+        nacl.bindings.crypto_secretstream_xchacha20poly1305_init_pull(self._state, start, key)
+        self._rest = memoryview(b"")
+        self._ended = False
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: WriteableBuffer, /) -> int:
+        if not self._rest and not self._ended:
+            self._pull()
+        view = memoryview(buffer).cast("B")
+        count = min(len(view), len(self._rest))
+        view[:count] = self._rest[:count]
+        self._rest = self._rest[count:]
+        return count
+
+    def check(self, progress: Callable[[int], None]) -> None:
+        """Read to the end. Raises BackupDamaged."""
+        while not self._ended:
+            self._pull()
+            progress(self._file.tell())
+        self._rest = memoryview(b"")
+
+    def _pull(self) -> None:
+        sealed = self._file.read(FRAME_BYTES + _OVERHEAD)
+        if not sealed:
+            raise BackupDamaged("it is cut short")
+        try:
+            frame, tag = nacl.bindings.crypto_secretstream_xchacha20poly1305_pull(
+                self._state, sealed, self._header
+            )
+        except (nacl.exceptions.CryptoError, ValueError, RuntimeError):
+            raise BackupDamaged("it is cut short, or bytes of it were changed") from None
+        self._ended = tag == _FINAL
+        if self._ended and self._file.read(1):
+            raise BackupDamaged("something follows its end")
+        self._rest = memoryview(frame)
+
+
+def read_header(file: IO[bytes]) -> Header:
+    """The header of a backup; the file is then at the stream's beginning.
+
+    Raises:
+        BackupDamaged: it is no backup, or not whole.
+    """
+    if file.read(len(MAGIC)) != MAGIC:
+        raise BackupDamaged("it is not a backup of pkn, or a newer version made it")
+    length = int.from_bytes(file.read(_LENGTH_BYTES), "big")
+    if length > _MOST_HEADER_BYTES:
+        raise BackupDamaged("its header was changed")
+    block = file.read(length)
+    try:
+        fields = Fields(decode(block, most_bytes=_MOST_HEADER_BYTES))
+        author, time = AuthorId(fields.bytes("author", KEY_BYTES)), fields.integer("time", 0, TIME_MOST)
+        boxes = fields.bytes("keys", BOX_BYTES, _MOST_READERS * BOX_BYTES)
+        salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
+    except (BadEncoding, RecordError):
+        raise BackupDamaged("its header was changed, or is cut short") from None
+    parts = tuple(boxes[at : at + BOX_BYTES] for at in range(0, len(boxes), BOX_BYTES))
+    return Header(author, time, parts, salt, block)
+
+
+def check_origin(header: Header, key: bytes) -> None:
+    """Whether a device of the author made this backup. Raises BackupDamaged."""
+    try:
+        value = decode(header.signed, most_bytes=_MOST_HEADER_BYTES)
+        fields = Fields(value)
+        record = decode_record(fields.bytes("device", 1, RECORD_BYTES))
+        signature = fields.bytes("sig", SIGNATURE_BYTES)
+        verify_record(record)
+    except (BadEncoding, RecordError):
+        raise BackupDamaged("its header was changed") from None
+    is_signed = isinstance(value, dict) and verify(
+        record.body.device if isinstance(record.body, Device) else b"",
+        _signed(encode({name: one for name, one in value.items() if name != "sig"}), key),
+        signature,
+    )
+    if record.author != header.author or not is_signed:
+        raise BackupDamaged("it was not made by a device of the person whose it claims to be")
+
+
+def _signed(header: bytes, key: bytes) -> bytes:
+    return _DOMAIN + _digest(header + key)
+
+
+def _digest(data: bytes) -> bytes:
+    return blake2b(data, digest_size=32).digest()

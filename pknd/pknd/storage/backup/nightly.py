@@ -1,0 +1,108 @@
+"""Nightly backups into the folder that the setting `backup_folder` names."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import sqlite3
+import sys
+from datetime import datetime, timedelta
+from typing import Any
+
+from pkn_protocol.control.status import LogLevel, NightlyBackup
+from pknd.base import log
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import get_setting, put_setting
+
+HOUR = 3
+"""Local time at which a night's backup is due."""
+LOOK_SECONDS = 300.0
+"""Between two looks at the clock, which can be set, or stand still while the machine sleeps."""
+RETRY_SECONDS = 900.0
+"""After a failure. A drive may be connected again."""
+_END_SECONDS = 2.0
+_LAST = "nightly-backup"
+
+
+class NightlyBackups:
+    """Backups that the daemon makes by itself. Missed ones are made up for by one."""
+
+    def __init__(self, env: Environment, config: ConfigFile) -> None:
+        self._env = env
+        self._config = config
+        self._problem: str | None = None
+        self._wake = asyncio.Event()
+
+    def changed(self) -> None:
+        """Look at the settings again."""
+        self._wake.set()
+
+    async def state(self) -> NightlyBackup | None:
+        """Return when the last backup was made and what prevents the next; None without a folder."""
+        folder = self._config.config.backup_folder
+        if folder is None:
+            return None
+        last = await self._env.store.read(_last)
+        made = last["made"] if last.get("folder") == folder else None
+        return NightlyBackup(folder, made, self._problem)
+
+    async def run(self) -> None:
+        """Make the backups that are due, as long as the daemon runs."""
+        while True:
+            self._wake.clear()
+            self._problem = await self._turn()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(LOOK_SECONDS if self._problem is None else RETRY_SECONDS):
+                    await self._wake.wait()
+
+    async def _turn(self) -> str | None:
+        """Make a backup if one is due; return what prevented it."""
+        state, now = await self.state(), self._env.now()
+        if state is None or (state.made is not None and last_night(now) <= state.made <= now):
+            return None
+        done = await self._made(state.folder)
+        if "error" in done:
+            problem = "; ".join(filter(None, (done["error"]["message"], done["error"]["hint"])))
+            log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=problem)
+            return problem
+        value = json.dumps({"folder": state.folder, "made": now}).encode()
+        await self._env.store.write(lambda db: put_setting(db, _LAST, value))
+        log.event("backup.made", file=done["result"]["file"], bytes=done["result"]["bytes"])
+        return None
+
+    async def _made(self, folder: str) -> dict[str, Any]:
+        """Run the program of `pkn backup`. A folder on a network that hangs then holds up nothing here."""
+        process = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-P", "-m", "pknd.storage.backup", "add"),
+            *("--home", str(self._env.home), "--file", folder),
+            stdin=asyncio.subprocess.DEVNULL,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.DEVNULL,
+        )
+        try:
+            output, _ = await process.communicate()
+        finally:
+            if process.returncode is None:
+                process.kill()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(_END_SECONDS):
+                        await process.wait()
+        done: dict[str, Any] = json.loads(output.splitlines()[-1]) if output else {}
+        if "result" not in done and "error" not in done:
+            return {"error": {"message": "the backup ended before it was done", "hint": ""}}
+        return done
+
+
+def last_night(now: int) -> int:
+    """Return the latest time at which a backup was due; ms since 1970."""
+    moment = datetime.fromtimestamp(now / 1000)
+    due = moment.replace(hour=HOUR, minute=0, second=0, microsecond=0)
+    return int((due if due <= moment else due - timedelta(days=1)).timestamp() * 1000)
+
+
+def _last(db: sqlite3.Connection) -> dict[str, Any]:
+    value = get_setting(db, _LAST)
+    found: dict[str, Any] = {} if value is None else json.loads(value)
+    return found

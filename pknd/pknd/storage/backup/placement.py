@@ -1,0 +1,71 @@
+"""Replacement of a home by a restored one. A crash at any moment loses neither.
+
+The whole new home lies in one folder before anything is moved. The name of that folder says how far the
+change is, and the next start or restore carries out the rest.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pknd.base.disk import sync_path
+from pknd.storage.store.engine.replacement import REPAIRED_NAME
+
+UNPACKED_NAME = "restoring"
+"""Not whole yet."""
+_WHOLE = "restored-"
+"""With the time that the folder of the earlier content gets in its name."""
+_PLACING_NAME = "restored"
+"""What was there before is set aside."""
+_ASIDE = "before-restore-"
+_MOVED = (
+    "pkn.db",
+    "pkn.db-wal",
+    "pkn.db-shm",
+    REPAIRED_NAME,
+    "keys",
+    "blocks",
+    "config.toml",
+    "backups",
+)
+
+
+def put_home_in_place(home: Path, *, now: int) -> Path | None:
+    """Replace what is in a home by what is unpacked in it and on disk; where the earlier content is now, None
+    if there was nothing. `now` in ms since 1970. The caller holds the home's lock."""
+    stamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
+    while (home / f"{_ASIDE}{stamp}").exists():
+        stamp += "+"
+    (home / UNPACKED_NAME).rename(home / f"{_WHOLE}{stamp}")
+    sync_path(home)
+    finish_placing(home)
+    aside = home / f"{_ASIDE}{stamp}"
+    return aside if aside.exists() else None
+
+
+def finish_placing(home: Path) -> None:
+    """Carry out what a restore had begun, or delete what it had not unpacked whole."""
+    if (home / UNPACKED_NAME).exists():
+        shutil.rmtree(home / UNPACKED_NAME)
+    placing = home / _PLACING_NAME
+    for whole in home.glob(f"{_WHOLE}*"):
+        _set_aside(home, home / f"{_ASIDE}{whole.name.removeprefix(_WHOLE)}")
+        whole.rename(placing)
+        sync_path(home)
+    if placing.exists():
+        for entry in sorted(placing.iterdir()):
+            entry.rename(home / entry.name)
+        sync_path(home)
+        placing.rmdir()
+
+
+def _set_aside(home: Path, aside: Path) -> None:
+    there = [path for name in _MOVED if os.path.lexists(path := home / name)]
+    if there:
+        aside.mkdir(mode=0o700, exist_ok=True)
+        for path in there:
+            path.rename(aside / path.name)
+        sync_path(aside)

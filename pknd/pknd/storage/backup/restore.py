@@ -1,0 +1,206 @@
+"""Restoration of a backup. The whole file is checked before anything changes, and the old home is kept."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import sqlite3
+import stat
+import tarfile
+from collections.abc import Callable
+from pathlib import Path
+
+from pkn_protocol.records.ids import BadId, Cid, cid_text, matches, parse_cid
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
+from pknd.base.disk import sync_path
+from pknd.base.errors import DomainError
+from pknd.storage.backup.create import Progress
+from pknd.storage.backup.envelope import (
+    BackupDamaged,
+    Header,
+    OpeningReader,
+    check_origin,
+    passphrase_key,
+    read_header,
+)
+from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
+from pknd.storage.home import Home
+from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
+from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, seed_of_words
+from pknd.storage.store.engine.database import DATABASE_NAME
+
+_FILE = 1
+_MOST_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
+"""More are looked at as recovery words first, so that a wrong one is named."""
+
+
+class SecretNeeded(DomainError):
+    def __init__(self, *, passphrase: bool) -> None:
+        what = "your 24 recovery words, or its passphrase" if passphrase else "your 24 recovery words"
+        super().__init__("secret-needed", f"this backup opens with {what}", "give them on standard input")
+
+
+@value_class
+class Restored:
+    """`made` is when the backup was made, in ms since 1970; `aside` where the home's earlier content is."""
+
+    made: int
+    items: int
+    aside: str | None
+
+
+def is_used(home: Home) -> bool:
+    """Whether a home has something to lose."""
+    return home.database.exists() or home.keys.exists()
+
+
+def restore(
+    home: Home, source: Path, *, secret: str, replace: bool, now: int, progress: Progress
+) -> Restored:
+    """Put a backup into a home that nobody serves (the caller holds its lock).
+
+    Raises:
+        DomainError: the secret is missing or wrong, the backup damaged, or the home used and not `replace`.
+            Nothing was changed.
+    """
+    finish_placing(home.folder)
+    unpacked = home.folder / UNPACKED_NAME
+    with source.open("rb") as file:
+        size = os.fstat(file.fileno()).st_size
+        header = read_header(file)
+        start = file.tell()
+        key = _key(home, header, secret)
+        check_origin(header, key)
+        OpeningReader(file, header, key).check(lambda done: progress(done, size, "checking"))
+        if is_used(home) and not replace:
+            raise DomainError(
+                "home-not-empty",
+                f"{home.folder} is not empty",
+                "name an empty home with --home, or move its contents aside with --yes",
+            )
+        unpacked.mkdir(mode=0o700)
+        try:
+            file.seek(start)
+            _unpack(
+                OpeningReader(file, header, key), unpacked, lambda: progress(file.tell(), size, "restoring")
+            )
+            items = _take_in_files(unpacked, header)
+            _sync_all(unpacked)
+        except BaseException:
+            shutil.rmtree(unpacked, ignore_errors=True)
+            raise
+    aside = put_home_in_place(home.folder, now=now)
+    return Restored(header.time, items, None if aside is None else str(aside))
+
+
+def _key(home: Home, header: Header, secret: str) -> bytes:
+    seed = read_author_seed(home.keys)
+    if seed is not None and (key := header.key_for(Ed25519Key.from_seed(seed))) is not None:
+        return key
+    if not secret.strip():
+        raise SecretNeeded(passphrase=header.salt is not None)
+    wrong: DomainError | None = None
+    if header.salt is None or len(secret.split()) > _MOST_PASSPHRASE_WORDS:
+        try:
+            reader = Ed25519Key.from_seed(seed_of_words(secret))
+        except WrongWords as error:
+            wrong = error
+        else:
+            if reader.public != header.author:
+                raise _another_person()
+            if (key := header.key_for(reader)) is None:
+                raise BackupDamaged("its header was changed")
+            return key
+    if header.salt is not None:
+        key = header.key_for(passphrase_key(secret.strip("\r\n"), header.salt))
+        if key is not None:
+            return key
+    raise wrong or DomainError("wrong-words", "this is not the passphrase of the backup", "try again")
+
+
+def _another_person() -> DomainError:
+    return DomainError(
+        "wrong-words",
+        "these recovery words belong to another person than the backup",
+        "use your own words",
+    )
+
+
+def _unpack(stream: OpeningReader, folder: Path, progress: Callable[[], None]) -> None:
+    """Write the files of a backup, those alone that belong into a home."""
+    with tarfile.open(fileobj=stream, mode="r|", bufsize=64 * 1024) as archive:
+        for about in archive:
+            content = archive.extractfile(about) if about.isreg() else None
+            if content is None or not _belongs(about.name):
+                raise BackupDamaged(f"it holds {about.name!r}, which belongs into no home")
+            path = folder / about.name
+            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+            with os.fdopen(descriptor, "wb") as file:
+                shutil.copyfileobj(content, file)
+            progress()
+
+
+def _belongs(name: str) -> bool:
+    if name in (DATABASE_NAME, "config.toml", *(f"keys/{one}" for one in KEY_FILES)):
+        return True
+    parts = name.split("/")
+    with contextlib.suppress(BadId):
+        return (
+            len(parts) == 3
+            and parts[0] == "blocks"
+            and parts[1] == parts[2][-2:]
+            and bool(parse_cid(parts[2]))
+        )
+    return False
+
+
+def _take_in_files(folder: Path, header: Header) -> int:
+    """Keep the contents of files that do not lie in their places any more; how many own items there are."""
+    with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
+        db.execute("PRAGMA temp_store = MEMORY")
+        db.execute("BEGIN IMMEDIATE")
+        for own_file, path, size, mtime_ns in db.execute(
+            "SELECT rowid, path, size, mtime_ns FROM own_file"
+        ).fetchall():
+            is_there = _is_unchanged(Path(os.fsdecode(path)), size, mtime_ns)
+            cids = db.execute("SELECT cid FROM block WHERE own_file = ?", (own_file,)).fetchall()
+            for (cid,) in cids:
+                block = folder / "blocks" / _block_name(cid)
+                if is_there:
+                    block.unlink(missing_ok=True)
+                elif block.exists() and matches(cid, block.read_bytes()):
+                    db.execute(
+                        "UPDATE block SET place = ?, own_file = NULL, position = NULL WHERE cid = ?",
+                        (_FILE, cid),
+                    )
+        db.execute(
+            "DELETE FROM own_file"
+            " WHERE NOT EXISTS (SELECT 1 FROM block WHERE block.own_file = own_file.rowid)"
+        )
+        db.execute("COMMIT")
+        row = db.execute(
+            "SELECT count(*) FROM record WHERE author = ? AND head AND shown", (header.author,)
+        ).fetchone()
+    return int(row[0])
+
+
+def _block_name(cid: bytes) -> str:
+    name = cid_text(Cid(cid))
+    return f"{name[-2:]}/{name}"
+
+
+def _is_unchanged(path: Path, size: int, mtime_ns: int) -> bool:
+    try:
+        about = path.stat()
+    except OSError:
+        return False
+    return stat.S_ISREG(about.st_mode) and (about.st_size, about.st_mtime_ns) == (size, mtime_ns)
+
+
+def _sync_all(folder: Path) -> None:
+    for path in folder.rglob("*"):
+        sync_path(path)
+    sync_path(folder)

@@ -1,0 +1,31 @@
+"""The author key for the acts that need it: admitting and removing devices."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.signing import Ed25519Key
+from pknd.base.errors import DomainError
+from pknd.storage.keys.secrets import read_author_seed
+from pknd.storage.keys.words import seed_of_words
+
+
+def author_key(folder: Path, author: AuthorId, words: str | None) -> Ed25519Key:
+    """Make the key of the recovery words, or without them read it from the disk.
+
+    Raises:
+        DomainError: the words are needed, wrong, or another person's.
+    """
+    seed = read_author_seed(folder) if words is None else seed_of_words(words)
+    if seed is None:
+        raise DomainError(
+            ErrorCode.WORDS_NEEDED,
+            "the secret of your identity is not on this machine",
+            "give your 24 recovery words",
+        )
+    key = Ed25519Key.from_seed(seed)
+    if key.public != author:
+        raise DomainError("wrong-words", "these words belong to another person", "give your own 24 words")
+    return key

@@ -1,0 +1,31 @@
+"""The record that joins this device to its author, kept beside the keys: it outlives the database."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError, decode_record, verify_record
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Device, Record
+from pknd.storage.keys.secrets import write_private
+
+_NAME = "device.record"
+
+
+def keep_device_record(folder: Path, block: bytes) -> None:
+    """Write the record beside the keys, unless it is there."""
+    path = folder / _NAME
+    if not path.exists() or path.read_bytes() != block:
+        write_private(path, block)
+
+
+def kept_device_record(folder: Path, author: AuthorId, device: DeviceId) -> Record | None:
+    """Read the record; None where there is none, or it is damaged or another device's."""
+    try:
+        record = decode_record((folder / _NAME).read_bytes())
+        verify_record(record)
+    except (OSError, RecordError, BadEncoding):
+        return None
+    is_ours = isinstance(record.body, Device) and record.body.device == device
+    return record if is_ours and record.author == author else None

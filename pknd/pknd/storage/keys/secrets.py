@@ -1,0 +1,264 @@
+"""The two secrets of a home: the person's key and this machine's key, as files of mode 0600.
+
+A key file holds one line: the 32-byte Ed25519 seed in hexadecimal (RFC 8032, section 5.1.5). `author.pub`
+keeps the public half once the author's secret has been taken off the machine (SPEC, Identity).
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Callable
+from pathlib import Path
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
+from pknd.base.disk import sync_file, sync_path
+from pknd.base.errors import DomainError
+
+SEED_BYTES = 32
+_AUTHOR_SECRET = "author.key"  # noqa: S105 - a file's name
+_AUTHOR_PUBLIC = "author.pub"
+_DEVICE_SECRET = "device.key"  # noqa: S105 - a file's name
+_DEVICE_RECORD = "device.record"
+_JOINING = "joining.key"
+_RECOVERING = "recovering"
+_BACKUP_PASSPHRASE = "backup.passphrase"  # noqa: S105 - a file's name
+KEY_FILES = (_DEVICE_SECRET, _AUTHOR_SECRET, _AUTHOR_PUBLIC, _DEVICE_RECORD, _BACKUP_PASSPHRASE)
+"""All that a backup takes along."""
+
+
+class KeysUnusable(DomainError):
+    """The key files cannot be used; the message says which, why, and what to do."""
+
+    def __init__(self, message: str, hint: str | NextStep) -> None:
+        super().__init__("keys-unusable", message, hint)
+
+
+@value_class
+class Keys:
+    """`author_key` is None once the author's secret was removed from this machine."""
+
+    author: AuthorId
+    device_key: Ed25519Key
+    author_key: Ed25519Key | None
+
+    @property
+    def device(self) -> DeviceId:
+        return DeviceId(self.device_key.public)
+
+
+def open_keys(
+    folder: Path, *, random_bytes: Callable[[int], bytes], in_use: bool = False
+) -> tuple[Keys, bool]:
+    """The keys in `folder`, made there if there are none; and whether they were made now. `in_use`: the home
+    holds records already, so that none are made: its owner would become a stranger to all of them.
+
+    Raises:
+        KeysUnusable: a file is unreadable, damaged, readable by others, or one of the pair is missing; or all
+            of a home in use.
+    """
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    secret, public, device = (folder / name for name in (_AUTHOR_SECRET, _AUTHOR_PUBLIC, _DEVICE_SECRET))
+    present = [path.name for path in (secret, public, device) if path.exists()]
+    if in_use and not (secret.exists() or public.exists()):
+        raise KeysUnusable(
+            f"the keys of this home are missing in {folder}",
+            Notice(
+                "restore that folder from a backup of the home, or start with a new home with --home",
+                NextStep(Step.RECOVER),
+            ),
+        )
+    if not present:
+        # The device key first: a crash between the two leaves a state that is told from a lost author key.
+        _write(device, random_bytes(SEED_BYTES))
+        _write(secret, random_bytes(SEED_BYTES))
+        author_key = Ed25519Key.from_seed(_read(secret))
+        _write(public, author_key.public)
+        return Keys(AuthorId(author_key.public), Ed25519Key.from_seed(_read(device)), author_key), True
+    if present == [_DEVICE_SECRET]:
+        # The first start ended before the author key was written; nothing was signed with this device key.
+        _write(secret, random_bytes(SEED_BYTES))
+    if not device.exists():
+        raise KeysUnusable(
+            f"{device} is missing beside the author's key",
+            "restore the keys folder from a backup of the home",
+        )
+    author = Ed25519Key.from_seed(_read(secret)) if secret.exists() else None
+    if author is not None and not public.exists():
+        _write(public, author.public)
+    known = _read(public)
+    if author is not None and author.public != known:
+        raise KeysUnusable(f"{secret} and {public} belong to two people", "restore both from one backup")
+    return Keys(AuthorId(known), Ed25519Key.from_seed(_read(device)), author), False
+
+
+def recover_keys(
+    folder: Path,
+    seed: bytes,
+    *,
+    random_bytes: Callable[[int], bytes],
+    in_use: bool = False,
+    owner: bytes | None = None,
+    new_key: bool = False,
+) -> None:
+    """Put the author's secret of 24 words into a home, beside a device key that is made if there is none.
+
+    `in_use`: the home has a database, and `owner` is the person whose it is, where that is known. Such a home
+    is refused unless its keys are missing, or its device is to get a `new_key`. The secret is on the disk
+    until `end_recovery`.
+
+    Raises:
+        KeysUnusable: the home is in use, or another person's. Nothing was changed.
+    """
+    public = Ed25519Key.from_seed(seed).public
+    known = known_author(folder)
+    if known is None and in_use:
+        known = None if owner is None else AuthorId(owner)
+    if known not in (None, public):
+        raise KeysUnusable(
+            f"these words belong to another person than the home {folder.parent}",
+            "name another home with --home",
+        )
+    has_secret = (folder / _AUTHOR_SECRET).exists() or not is_recovering(folder)
+    has_keys = has_secret and all((folder / name).exists() for name in (_DEVICE_SECRET, _AUTHOR_PUBLIC))
+    if in_use and ((has_keys and not new_key) or known is None):
+        raise KeysUnusable(
+            f"{folder.parent} is in use and needs no recovery",
+            Notice("or name another home with --home", NextStep(Step.START)),
+        )
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    # The secret last: a home without it says what is missing, and the words can be given again.
+    _write(folder / _AUTHOR_PUBLIC, public)
+    (folder / _RECOVERING).touch(mode=0o600)
+    if new_key or not (folder / _DEVICE_SECRET).exists():
+        _write(folder / _DEVICE_SECRET, random_bytes(SEED_BYTES))
+    _write(folder / _AUTHOR_SECRET, seed)
+
+
+def joining_seed(folder: Path) -> bytes | None:
+    """Read the device seed of a join that got no answer."""
+    return _read(folder / _JOINING) if (folder / _JOINING).exists() else None
+
+
+def keep_joining_seed(folder: Path, seed: bytes | None) -> None:
+    """Keep the seed of a device that asks to be admitted; None forgets it."""
+    if seed is None:
+        (folder / _JOINING).unlink(missing_ok=True)
+        return
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    _write(folder / _JOINING, seed)
+
+
+def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None:
+    """Make the kept seed this machine's key. It comes last, so that an interrupted join can be repeated."""
+    _write(folder / _AUTHOR_PUBLIC, author)
+    write_private(folder / _DEVICE_RECORD, device_record)
+    (folder / _JOINING).replace(folder / _DEVICE_SECRET)
+    sync_path(folder)
+
+
+def is_recovering(folder: Path) -> bool:
+    """Whether the author's secret came from the words, and the person's own state has not come back yet."""
+    return (folder / _RECOVERING).exists()
+
+
+def end_recovery(folder: Path) -> None:
+    """The own state is back: the author's secret leaves the disk again, since its words are on paper."""
+    if (folder / _AUTHOR_SECRET).exists():
+        remove_author_secret(folder)
+    (folder / _RECOVERING).unlink(missing_ok=True)
+    sync_path(folder)
+
+
+def known_author(folder: Path) -> AuthorId | None:
+    """The person whose keys lie in a folder."""
+    if (folder / _AUTHOR_PUBLIC).exists():
+        return AuthorId(_read(folder / _AUTHOR_PUBLIC))
+    seed = read_author_seed(folder)
+    return None if seed is None else AuthorId(Ed25519Key.from_seed(seed).public)
+
+
+def remove_author_secret(folder: Path) -> None:
+    """Take the author's secret off this machine: overwritten, unlinked, and the folder synced."""
+    path = folder / _AUTHOR_SECRET
+    with path.open("r+b") as file:
+        file.write(b"0" * path.stat().st_size)
+        file.flush()
+        sync_file(file.fileno())
+    path.unlink()
+    sync_path(folder)
+
+
+def read_author_seed(folder: Path) -> bytes | None:
+    """The author's seed while it lies on this machine, else None."""
+    path = folder / _AUTHOR_SECRET
+    return _read(path) if path.exists() else None
+
+
+def read_device_key(folder: Path) -> Ed25519Key | None:
+    path = folder / _DEVICE_SECRET
+    return Ed25519Key.from_seed(_read(path)) if path.exists() else None
+
+
+def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:
+    """Salt and public key of the passphrase that opens backups too; the passphrase itself is nowhere."""
+    try:
+        salt, public = (folder / _BACKUP_PASSPHRASE).read_text("ascii").split()
+        return bytes.fromhex(salt), bytes.fromhex(public)
+    except FileNotFoundError:
+        return None
+    except ValueError:
+        raise KeysUnusable(
+            f"{folder / _BACKUP_PASSPHRASE} is damaged", "set the passphrase of your backups again"
+        ) from None
+
+
+def write_backup_passphrase(folder: Path, salt: bytes, public: bytes) -> None:
+    write_private(folder / _BACKUP_PASSPHRASE, f"{salt.hex()} {public.hex()}\n".encode())
+
+
+def remove_backup_passphrase(folder: Path) -> None:
+    (folder / _BACKUP_PASSPHRASE).unlink(missing_ok=True)
+    sync_path(folder)
+
+
+def _read(path: Path) -> bytes:
+    try:
+        with path.open("rb") as file:
+            about = os.fstat(file.fileno())
+            if path.suffix == ".key" and (
+                about.st_uid != os.geteuid() or stat.S_IMODE(about.st_mode) & 0o077
+            ):
+                raise KeysUnusable(f"{path} can be read by others", f"chmod 600 {path}")
+            text = file.read(SEED_BYTES * 2 + 2)
+    except OSError as error:
+        raise KeysUnusable(
+            f"{path} cannot be read: {error.strerror}", "check its owner and permissions"
+        ) from error
+    try:
+        key = bytes.fromhex(text.decode("ascii").strip())
+    except ValueError:
+        key = b""
+    if len(key) != SEED_BYTES:
+        raise KeysUnusable(f"{path} does not hold a key", "restore it from a backup of the home")
+    return key
+
+
+def _write(path: Path, key: bytes) -> None:
+    write_private(path, key.hex().encode("ascii") + b"\n")
+
+
+def write_private(path: Path, content: bytes) -> None:
+    """Write a file that only its owner can read; it is on disk when this returns."""
+    temporary = path.with_name(path.name + ".new")
+    temporary.unlink(missing_ok=True)
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+    with os.fdopen(descriptor, "wb") as file:
+        file.write(content)
+        file.flush()
+        sync_file(file.fileno())
+    temporary.rename(path)
+    sync_path(path.parent)

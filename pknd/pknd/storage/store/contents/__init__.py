@@ -1,0 +1,1 @@
+"""Blocks of payloads: in the database, as files, and within the user's own files."""

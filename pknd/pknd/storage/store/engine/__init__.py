@@ -1,0 +1,1 @@
+"""The SQLite file: opening, reading and writing threads, erasure, backups and damage."""

@@ -1,0 +1,197 @@
+"""Opening the database: looked at before it is touched, then its settings and its schema (SPEC, On disk)."""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import quote
+
+from sqlite_utils import Database
+
+from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.replacement import finish_replacing
+from pknd.storage.store.engine.soundness import problem_of
+from pknd.storage.store.engine.wal import damage_in_log
+from pknd.storage.store.errors import OtherDatabase, SqliteTooOld, StoreDamaged, StoreTooNew, translated
+from pknd.storage.store.migrations.schema import APPLICATION_ID, MIGRATIONS, SCHEMA_VERSION
+from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.settings import get_setting
+
+DATABASE_NAME = "pkn.db"
+OLDEST_SQLITE = (3, 35, 0)
+"""The first with RETURNING."""
+ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
+"""Up to here the file's structure is checked at every start (some 0.2 s); a larger one after a crash, and
+otherwise little by little after the start."""
+_BUSY_TIMEOUT_MS = 10_000
+_CACHED_STATEMENTS = 128
+"""The default of sqlite3."""
+_READER_CACHE_KIB = 4 * 1024
+# The writer's pages of one group commit; beyond that SQLite spills into the log early, which is harmless.
+_WRITER_CACHE_KIB = 16 * 1024
+_LOG_PAGES = 4000
+"""The log is folded in when it has so many pages, some 16 MiB: a page that many writes changed is then copied
+and synced once."""
+
+# For a parameter of these types the sqlite3 module looks for an adapter. Where there is none it raises and
+# drops an AttributeError, which costs more than SQLite's work on the value.
+sqlite3.register_adapter(bytes, bytes.__bytes__)
+sqlite3.register_adapter(bool, int)
+sqlite3.register_adapter(type(None), lambda _: None)
+
+
+def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> sqlite3.Connection:
+    """The writer's connection; the file is created and migrated where need be.
+
+    A file that is damaged, or that a newer program wrote, is refused without changing a byte of it. Before a
+    migration a backup is made.
+
+    Raises:
+        StoreDamaged, StoreTooNew, StoreUnreadable, DiskFull, SqliteTooOld.
+    """
+    if sqlite3.sqlite_version_info < OLDEST_SQLITE:
+        raise SqliteTooOld(sqlite3.sqlite_version)
+    try:
+        finish_replacing(path)
+        if _has_content(path):
+            _look(path, checked_bytes)
+        else:
+            path.touch(mode=0o600)
+        connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+        try:
+            _prepare(connection, path)
+        except BaseException:
+            connection.close()
+            raise
+    except (sqlite3.Error, OSError) as error:
+        raise translated(error, path) from error
+    return connection
+
+
+def open_reader(path: Path) -> sqlite3.Connection:
+    """A connection that can only read; it belongs to one thread at a time."""
+    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+    connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
+    connection.execute(f"PRAGMA cache_size = -{_READER_CACHE_KIB}")
+    connection.execute("PRAGMA temp_store = MEMORY")
+    connection.execute("PRAGMA query_only = ON")
+    return connection
+
+
+def empty_caches(connection: sqlite3.Connection) -> None:
+    """Free a connection's cached pages and statements. A statement keeps the values of its last batch."""
+    # sqlite3 has no call for this, so short statements push the others out.
+    for number in range(_CACHED_STATEMENTS):
+        connection.execute(f"SELECT {number}").close()
+    connection.execute("PRAGMA shrink_memory")
+
+
+def log_of(path: Path) -> Path:
+    """SQLite's log beside a database."""
+    return path.with_name(path.name + "-wal")
+
+
+def uri_of(path: Path) -> str:
+    """The address of a database for a connection that changes nothing.
+
+    Closing a connection that may write would fold the log into the file. Where there is no log, nobody has
+    the file open, and not even an empty log is made.
+    """
+    return f"file:{quote(bytes(path))}?mode=ro" + ("" if log_of(path).exists() else "&immutable=1")
+
+
+def problem_in(path: Path) -> str | None:
+    """What is wrong with a database, by reading all of it, beside a daemon that may run; None if nothing is.
+
+    Raises:
+        StoreTooNew, OtherDatabase, StoreUnreadable.
+    """
+    try:
+        with _looking(path) as connection:
+            return log_problem(path) or problem_of(connection)
+    except sqlite3.Error as error:
+        told = translated(error, path)
+        if isinstance(told, StoreDamaged):
+            return told.problem
+        raise told from error
+
+
+def owner_of(path: Path) -> bytes | None:
+    """The person whose database this is; None where an older program wrote it, or it cannot be read."""
+    with contextlib.suppress(sqlite3.Error), _looking(path) as connection:
+        return get_setting(connection, OWNER)
+    return None
+
+
+def log_problem(path: Path) -> str | None:
+    """Tell what is wrong with the log beside a database, where SQLite would drop what was committed.
+
+    Raises:
+        OSError.
+    """
+    damage = None if was_closed_in_order(path) else damage_in_log(log_of(path), path)
+    return None if damage is None else str(damage)
+
+
+def was_closed_in_order(path: Path) -> bool:
+    """Whether the last program closed the database: its last connection folds the log in and deletes it."""
+    return not (log_of(path).exists() and log_of(path).stat().st_size)
+
+
+def _has_content(path: Path) -> bool:
+    return path.exists() and (path.stat().st_size > 0 or log_of(path).exists())
+
+
+def _look(path: Path, checked_bytes: int) -> None:
+    in_order = was_closed_in_order(path)
+    with _looking(path) as connection:
+        if (problem := log_problem(path)) is not None:
+            raise StoreDamaged(path, problem)
+        if path.stat().st_size <= checked_bytes or not in_order:
+            problem = problem_of(connection)
+            if problem is not None:
+                raise StoreDamaged(path, problem)
+
+
+@contextlib.contextmanager
+def _looking(path: Path) -> Iterator[sqlite3.Connection]:
+    with contextlib.closing(sqlite3.connect(uri_of(path), uri=True, isolation_level=None)) as connection:
+        connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
+        if connection.execute("PRAGMA application_id").fetchone()[0] not in (0, APPLICATION_ID):
+            raise OtherDatabase(path)
+        if connection.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
+            raise StoreTooNew(path)
+        yield connection
+
+
+def _prepare(connection: sqlite3.Connection, path: Path) -> None:
+    connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
+    connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
+    is_new = connection.execute("PRAGMA page_count").fetchone()[0] == 0
+    if is_new:
+        # Effective only before the first page is written.
+        connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
+    connection.execute("PRAGMA journal_mode = WAL").fetchall()
+    connection.execute("PRAGMA synchronous = FULL")
+    # macOS: fsync leaves data in the drive's cache. Elsewhere these change nothing.
+    connection.execute("PRAGMA fullfsync = ON")
+    connection.execute("PRAGMA checkpoint_fullfsync = ON")
+    connection.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
+    connection.execute("PRAGMA secure_delete = ON").fetchall()
+    connection.execute("PRAGMA foreign_keys = ON")
+    # Journals of statements and sorters hold texts: they stay in memory.
+    connection.execute("PRAGMA temp_store = MEMORY")
+    database = Database(connection, execute_plugins=False)
+    # An update that was cut off has its backup. Another one would take the place of the last whole state.
+    is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
+    if not is_begun and MIGRATIONS.applied(database) and MIGRATIONS.pending(database):
+        make_backup(connection, path.parent, now=int(time.time() * 1000))
+    # Before the first step: an older program must not write to a schema that is half new.
+    connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+    # A new database takes all steps with one sync.
+    with database.atomic() if is_new else contextlib.nullcontext():
+        MIGRATIONS.apply(database)
+    connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")

@@ -1,0 +1,137 @@
+"""Work on the whole database, in threads beside the store's own: backups, and a search for damage."""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from pathlib import Path
+
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.base.threads import stand_back
+from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.database import open_reader
+from pknd.storage.store.engine.page_file import PageFile
+from pknd.storage.store.engine.pages import PageDamaged
+from pknd.storage.store.engine.soundness import Soundness, problem_of
+from pknd.storage.store.errors import StoreDamaged
+
+_CLOSE_SECONDS = 1.0
+_DUTY = 9
+"""After each piece comes a pause of so many times its duration, which leaves nine tenths of the disk's
+time."""
+_LEAST_PAUSE_SECONDS = 0.1
+_FIRST_SECONDS = 1.0
+"""There are no pauses in the first second, which is enough for most homes."""
+
+
+class Closing(Exception):
+    """The store is being closed."""
+
+
+class Maintenance:
+    """Backups, one at a time, and one search for damage after the start."""
+
+    def __init__(self, path: Path, pages: PageFile, soundness: Soundness) -> None:
+        self._path = path
+        self._pages = pages
+        self._soundness = soundness
+        self._one = threading.Lock()
+        self._closing = threading.Event()
+        self._threads: list[threading.Thread] = []
+
+    def back_up(self, *, replace_all: bool = False) -> Future[Path]:
+        """Begin a backup of the database. The result raises what `make_backup` raises."""
+        future: Future[Path] = Future()
+
+        def work() -> None:
+            try:
+                with self._one:
+                    made = self._make(replace_all)
+            except BaseException as error:
+                future.set_exception(self._soundness.translated(error))
+            else:
+                future.set_result(made)
+
+        self._begin(work, "pkn-backup")
+        return future
+
+    @property
+    def is_backing_up(self) -> bool:
+        return self._one.locked()
+
+    def look_through(self) -> Future[None]:
+        """Begin to look for damage, piece by piece. The result is set after the first second.
+
+        If damage is found, nothing is written any more.
+        """
+        first: Future[None] = Future()
+        self._begin(lambda: self._look(first), "pkn-check")
+        return first
+
+    def close(self) -> None:
+        """Ask the threads to end, and wait a moment. Unfinished files are deleted at the next start."""
+        self._closing.set()
+        deadline = time.monotonic() + _CLOSE_SECONDS
+        for thread in self._threads:
+            thread.join(max(deadline - time.monotonic(), 0))
+
+    def _begin(self, work: Callable[[], None], name: str) -> None:
+        def run() -> None:
+            stand_back()
+            work()
+
+        self._threads = [thread for thread in self._threads if thread.is_alive()]
+        thread = threading.Thread(target=run, name=name, daemon=True)
+        self._threads.append(thread)
+        thread.start()
+
+    def _go_on(self) -> None:
+        if self._closing.is_set():
+            raise Closing("the store is closed")
+
+    def _make(self, replace_all: bool) -> Path:
+        self._go_on()
+        self._soundness.check()
+        with contextlib.closing(open_reader(self._path)) as connection:
+            return make_backup(
+                connection,
+                self._path.parent,
+                now=int(time.time() * 1000),
+                replace_all=replace_all,
+                go_on=self._go_on,
+            )
+
+    def _look(self, first: Future[None]) -> None:
+        at, start = 0, time.monotonic()
+        try:
+            while at < self._pages.size and self._soundness.damage is None:
+                began = time.monotonic()
+                at = self._piece(at)
+                pause = 0.0
+                if began > start + _FIRST_SECONDS:
+                    pause = max((time.monotonic() - began) * _DUTY, _LEAST_PAUSE_SECONDS)
+                    if not first.done():
+                        first.set_result(None)
+                if self._closing.wait(pause):
+                    return
+        except (OSError, sqlite3.Error) as error:
+            log.event("store.check_failed", LogLevel.WARNING, error=str(error))
+        finally:
+            if not first.done():
+                first.set_result(None)
+
+    def _piece(self, begin: int) -> int:
+        try:
+            return self._pages.check(begin)
+        except PageDamaged:
+            # The page may have been read while it was written, so SQLite decides.
+            with contextlib.closing(open_reader(self._path)) as connection:
+                problem = problem_of(connection)
+            if problem is not None:
+                self._soundness.found(StoreDamaged(self._path, problem))
+            return self._pages.after(begin)

@@ -1,0 +1,96 @@
+"""Reading: a few threads with a connection each, one snapshot a piece of work."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TypeVar
+
+from pknd.storage.store.engine.database import open_reader
+from pknd.storage.store.engine.soundness import Soundness
+
+T = TypeVar("T")
+
+READER_THREADS = 2
+MOST_WAITING_READS = 256
+"""Readers beyond these wait before they are queued."""
+
+
+class ReaderPool:
+    """Opened lazily: a thread's connection is made with its first work."""
+
+    def __init__(self, path: Path, soundness: Soundness) -> None:
+        self._path = path
+        self._soundness = soundness
+        self._executor = ThreadPoolExecutor(READER_THREADS, "pkn-read")
+        self._room = asyncio.Semaphore(MOST_WAITING_READS)
+        self._local = threading.local()
+        self._connections: list[sqlite3.Connection] = []
+        self._gate = threading.Condition()
+        self._closed = False
+        self._active = 0
+
+    async def read(self, work: Callable[[sqlite3.Connection], T]) -> T:
+        async with self._room:
+            return await asyncio.get_running_loop().run_in_executor(self._executor, self._run, work)
+
+    def read_now(self, work: Callable[[sqlite3.Connection], T]) -> T:
+        """Run `work` in the calling thread, which is not that of the event loop."""
+        return self._run(work)
+
+    def release_memory(self) -> None:
+        """Close all connections with their caches, unless a read is in progress. Reads open new ones."""
+        with self._gate:
+            if not self._active and not self._closed:
+                self._close_connections()
+
+    def close(self) -> None:
+        """Finish what was accepted and close the connections; blocking."""
+        self._executor.shutdown()
+        with self._gate:
+            self._closed = True
+            self._gate.wait_for(lambda: self._active == 0)
+        self._close_connections()
+
+    def _close_connections(self) -> None:
+        self._local = threading.local()
+        for connection in self._connections:
+            connection.close()
+        self._connections.clear()
+
+    def _run(self, work: Callable[[sqlite3.Connection], T]) -> T:
+        with self._gate:
+            if self._closed:
+                raise RuntimeError("the store is closed")
+            self._active += 1
+        try:
+            return self._snapshot(work)
+        except (sqlite3.Error, OSError) as error:
+            if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_READONLY:
+                raise  # the work tried to write: a fault of ours, not of the file
+            raise self._soundness.translated(error) from error
+        finally:
+            with self._gate:
+                self._active -= 1
+                self._gate.notify_all()
+
+    def _snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
+        connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
+        if connection is None:
+            connection = open_reader(self._path)
+            self._local.connection = connection
+            self._connections.append(connection)
+        is_nested = connection.in_transaction
+        if is_nested:
+            # A read within a read has the same snapshot.
+            return work(connection)
+        connection.execute("BEGIN")
+        try:
+            return work(connection)
+        finally:
+            if connection.in_transaction:
+                connection.execute("ROLLBACK")

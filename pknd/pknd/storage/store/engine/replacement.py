@@ -1,0 +1,92 @@
+"""Replacement of a damaged database by a repaired one. A power cut at any moment loses neither.
+
+The damaged files get a second name below `damaged/` first. Then the new file gets the name `repaired.db`.
+From then on the repair counts as done, and the next start finishes it. The old log is deleted before the new
+file takes its place, because SQLite would replay it into the new file.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pknd.base.disk import sync_path
+
+REPAIRED_NAME = "repaired.db"
+WORK_NAME = "repairing"
+DAMAGED_NAME = "damaged"
+
+
+def save_damaged(database: Path, *, now: int) -> Path:
+    """Give the database and its log second names in a new folder, and return it. `now` is in ms since 1970.
+
+    Raises:
+        OSError: there is no room for copies, on a volume without hard links.
+    """
+    parent = database.parent / DAMAGED_NAME
+    parent.mkdir(mode=0o700, exist_ok=True)
+    name = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
+    folder, number = parent / name, 1
+    while True:
+        try:
+            folder.mkdir(mode=0o700)
+            break
+        except FileExistsError:
+            number += 1
+            folder = parent / f"{name}-{number}"
+    for path in (database, _beside(database, "-wal")):
+        if path.exists():
+            link_or_copy(path, folder / path.name)
+    sync_path(folder)
+    sync_path(parent)
+    sync_path(database.parent)
+    return folder
+
+
+def link_or_copy(path: Path, target: Path) -> None:
+    """Make a hard link to a file, or a copy if the volume has no hard links."""
+    try:
+        target.hardlink_to(path)
+    except OSError:
+        shutil.copy2(path, target)
+        sync_path(target)
+
+
+def put_in_place(repaired: Path, database: Path) -> None:
+    """Replace the database by a repaired one, which is closed."""
+    sync_path(repaired)
+    repaired.rename(database.with_name(REPAIRED_NAME))
+    sync_path(database.parent)
+    finish_replacing(database)
+
+
+def finish_replacing(database: Path) -> bool:
+    """Finish a replacement that was begun, and return whether there was one. The caller holds the home's
+    lock."""
+    home = database.parent
+    repaired = home / REPAIRED_NAME
+    found = repaired.exists()
+    if found:
+        for path in (_beside(database, "-wal"), _beside(database, "-shm")):
+            path.unlink(missing_ok=True)
+        sync_path(home)
+        repaired.rename(database)
+        sync_path(home)
+    if (home / WORK_NAME).exists():
+        shutil.rmtree(home / WORK_NAME)
+    return found
+
+
+def work_folder(home: Path) -> Path:
+    """Make an empty folder to build a database in. `finish_replacing` deletes it after a crash."""
+    folder = home / WORK_NAME
+    with contextlib.suppress(FileNotFoundError):
+        shutil.rmtree(folder)
+    folder.mkdir(mode=0o700)
+    return folder
+
+
+def _beside(database: Path, ending: str) -> Path:
+    return database.with_name(database.name + ending)

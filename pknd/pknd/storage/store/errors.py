@@ -1,0 +1,146 @@
+"""Errors of the store, each with the next step, and their causes in SQLite and the system."""
+
+from __future__ import annotations
+
+import errno
+import sqlite3
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pknd.base.errors import DomainError
+
+_NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+# Writes cut short by the volume, a quota or a limit on the size of files.
+_FULL_CODES = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
+_DAMAGED = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
+# Parts of a file that the disk cannot read any more, though others may still be written.
+_BAD_SECTORS = frozenset({sqlite3.SQLITE_IOERR_READ, sqlite3.SQLITE_IOERR_CORRUPTFS})
+_UNREADABLE = frozenset(
+    {sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_IOERR}
+)
+
+
+class StoreDamaged(DomainError):
+    """The database cannot be read as a whole. Nothing is written into it any more."""
+
+    def __init__(self, path: Path, problem: str) -> None:
+        super().__init__(
+            ErrorCode.STORE_DAMAGED,
+            f"the database {path} is damaged ({problem}), and nothing can be written",
+            NextStep(Step.REPAIR, {"home": str(path.parent)}),
+        )
+        self.path = path
+        self.problem = problem
+
+    def again(self) -> StoreDamaged:
+        """The same error for another caller: raised twice, one exception would mix up two tracebacks."""
+        return StoreDamaged(self.path, self.problem)
+
+
+class OtherDatabase(DomainError):
+    """The file belongs to another program."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(
+            ErrorCode.STORE_DAMAGED,
+            f"the database {path} belongs to another program",
+            "move it away, or use another PKN_HOME",
+        )
+
+
+class SqliteTooOld(DomainError):
+    """Python was built with an SQLite that lacks statements in use here."""
+
+    def __init__(self, version: str) -> None:
+        super().__init__(
+            "sqlite-too-old",
+            f"this Python has SQLite {version}, and pkn needs 3.35 or later",
+            "install pkn with a newer Python, such as the one from python.org or uv",
+        )
+
+
+class BackupFailed(DomainError):
+    """A new backup could not be read back; the earlier ones are kept."""
+
+    def __init__(self, path: Path, problem: str) -> None:
+        super().__init__(
+            "backup-failed",
+            f"the new backup in {path} cannot be read back ({problem})",
+            "check the disk; the earlier backups are kept",
+        )
+
+
+class StoreTooNew(DomainError):
+    """A later program has written this home."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(
+            "store-too-new",
+            f"the database {path} was written by a newer version of pkn",
+            "update pkn (pipx upgrade pknd), or use another PKN_HOME",
+        )
+
+
+class StoreUnreadable(DomainError):
+    """The system does not let the database be opened, read or written; it may be whole."""
+
+    def __init__(self, path: Path, problem: str) -> None:
+        super().__init__(
+            "store-unreadable",
+            f"the database {path} cannot be used ({problem})",
+            "check that its folder and files are yours to write, and that the volume is mounted and sound",
+        )
+
+
+class HomeInUse(DomainError):
+    """Another daemon serves this home, or a repair is going on."""
+
+    def __init__(self, home: Path, pid: str) -> None:
+        super().__init__(
+            "home-in-use",
+            f"another daemon, or a repair, already uses {home} (process {pid})",
+            Notice("use it, or choose another PKN_HOME", NextStep(Step.STOP)),
+        )
+        self.pid = pid
+
+
+class DiskFull(DomainError):
+    """The volume has no room; nothing of the refused write was kept."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(
+            ErrorCode.NO_ROOM,
+            f"there is no room left on the volume of {path}",
+            "free some space and try again; nothing that was stored is lost",
+        )
+
+
+class NothingStays(DomainError):
+    """What was stored of a content cannot be read back, however often it comes."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(
+            ErrorCode.STORE_DAMAGED,
+            f"the content was received, but cannot be read back from the volume of {path}",
+            Notice("check the disk", NextStep(Step.VERIFY)),
+        )
+
+
+def translated(error: BaseException, path: Path) -> BaseException:
+    """Return the typed error for a failure of the database at `path`, or the same error if there is none."""
+    if isinstance(error, OSError):
+        return DiskFull(path) if error.errno in _NO_ROOM else error
+    if not isinstance(error, sqlite3.Error):
+        return error
+    code = getattr(error, "sqlite_errorcode", None)
+    if code is None:
+        return error
+    primary = code & 0xFF
+    if code in _FULL_CODES or primary == sqlite3.SQLITE_FULL:
+        return DiskFull(path)
+    if primary in _DAMAGED or (code in _BAD_SECTORS and path.is_file()):
+        return StoreDamaged(path, str(error))
+    if primary in _UNREADABLE:
+        return StoreUnreadable(path, str(error))
+    return error

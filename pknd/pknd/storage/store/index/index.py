@@ -1,0 +1,352 @@
+"""The search index: which documents have a stem, and how often (SPEC, Search; On disk, Postings).
+
+A document is a shown head of an item; its number is the record's row. The terms of a record are a pure
+function of the record. A document that is taken out is noted, left out of every answer from then on, and its
+postings are taken out in quiet moments (`tidy_some`), or at once where something was retracted (`tidy_now`).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from typing import TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.number_sets import are_among, distinct
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.believed import counted_sketch
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.documents import length_of, plain_terms, tag_stems, terms_of, without_sketch
+from pkn_protocol.search.names import names_of
+from pkn_protocol.text.sketch import BadSketch, Sketch
+from pkn_protocol.text.sketches import decode_sketches
+from pkn_protocol.values import value_class
+from pknd.storage.store.index import recent, runs, term_vectors, vocabulary
+from pknd.storage.store.index.changes import count_change
+from pknd.storage.store.index.doubted_authors import doubted_among
+from pknd.storage.store.index.lists import PostingList
+from pknd.storage.store.index.postings import (
+    IndexedTerms,
+    Postings,
+    Sketched,
+    Words,
+    are_public,
+    documents_of,
+    joined,
+    postings_of,
+    postings_of_sketches,
+)
+from pknd.storage.store.rows import insert_rows, select_in
+from pknd.storage.store.sources.web_pages import counted_page
+
+_Head: TypeAlias = tuple[int, int, bool, str]
+"""A row of `document`: number, length in stems, whether it is public, language tag."""
+
+
+@value_class
+class NewDocument:
+    """A record to be found by its terms. `text` has all stems of its text, where that is here.
+
+    `plain`: as the first releases did it, for their migrations: later ones add what is lacking.
+    """
+
+    rowid: int
+    record: Record
+    public: bool
+    text: Sketch | None = None
+    plain: bool = False
+
+
+def add_document(
+    db: sqlite3.Connection, rowid: int, record: Record, *, public: bool, text: Sketch | None = None
+) -> None:
+    """Make a record findable, in the caller's transaction."""
+    add_documents(db, [NewDocument(rowid, record, public, text)])
+
+
+def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> None:
+    """Make many records findable, in the caller's transaction: by their texts, or else by their sketches
+    where they are believed."""
+    doubted = doubted_among(db, {one.record.author for one in documents})
+    lengths, by_sketches = _by_sketches(
+        [
+            one
+            for one in documents
+            if one.text is None and one.record.author not in doubted and not has_page(one.record)
+        ]
+    )
+    others: list[IndexedTerms] = []
+    for one in documents:
+        if one.rowid in lengths:
+            continue
+        believed = without_sketch(one.record) if one.record.author in doubted else one.record
+        terms = (
+            plain_terms(believed) if one.plain else terms_of(believed, one.text, counted_page(db, one.record))
+        )
+        others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
+        lengths[one.rowid] = terms.length
+    heads = [
+        (one.rowid, lengths[one.rowid], one.public, getattr(one.record.body, "lang", None) or "")
+        for one in documents
+    ]
+    postings = joined([*by_sketches, postings_of(others)])
+    _add(db, heads, postings, whole=[one.rowid for one in documents if one.text is not None])
+    term_vectors.put(db, ((one.rowid, one.text) for one in documents))
+    vocabulary.put(
+        db, ((one.rowid, one.record, getattr(one.text, "words", "")) for one in documents if not one.plain)
+    )
+
+
+def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list[Postings]]:
+    """Work out lengths by number, and postings, as `terms_of` does, with all sketches decoded together.
+
+    Documents without a valid sketch that has stems are left out.
+    """
+    held = [
+        (one, one.record.body, sketch)
+        for one in documents
+        if isinstance(one.record.body, Item) and (sketch := counted_sketch(one.record.body)) is not None
+    ]
+    if len(held) < 2:
+        # One is decoded sooner than the arrays are set up.
+        return {}, []
+    decoded = decode_sketches([sketch for _, _, sketch in held])
+    found: list[Sketched | None] = []
+    named: list[IndexedTerms] = []
+    for (one, item, _), stems in zip(held, decoded.lengths, strict=True):
+        if isinstance(stems, BadSketch) or stems == 0:
+            found.append(None)
+            continue
+        tags, names = tag_stems(item), {} if one.plain else names_of(item)
+        length = length_of(stems, tags)
+        found.append(Sketched(one.rowid, length, one.public, tags if one.plain else names))
+        named.append(IndexedTerms(one.rowid, {}, length, one.public, names))
+    lengths = {one.doc: one.length for one in named}
+    return lengths, [postings_of_sketches(found, decoded.entries), postings_of(named)]
+
+
+def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: Sequence[str]) -> None:
+    """Make documents findable by their terms; `langs` are their language tags."""
+    heads = [(one.doc, one.length, one.public, lang) for one, lang in zip(documents, langs, strict=True)]
+    _add(db, heads, postings_of(documents))
+
+
+def _add(
+    db: sqlite3.Connection, heads: Sequence[_Head], postings: Postings, *, whole: Sequence[int] = ()
+) -> None:
+    """`whole`: the documents whose postings are of all their text."""
+    if not heads:
+        return
+    _clear(db, [doc for doc, *_ in heads])
+    # First: a document without is noted as one whose text is to be read (`store.migrations.m06_index`).
+    insert_rows(db, "INSERT INTO whole_document (doc)", 1, [(doc,) for doc in whole])
+    insert_rows(db, "INSERT INTO document (doc, length, public, lang)", 4, heads)
+    changes: dict[tuple[bool, str], tuple[int, int]] = defaultdict(lambda: (0, 0))
+    for _, size, public, lang in heads:
+        count, length = changes[(public, lang)]
+        changes[(public, lang)] = count + 1, length + size
+    for (public, lang), (count, length) in changes.items():
+        _change_total(db, public, lang, count, length)
+    recent.put(db, postings)
+    count_change(db)
+
+
+def change_documents(
+    db: sqlite3.Connection,
+    added: Sequence[IndexedTerms],
+    dropped: Sequence[tuple[int, int]],
+    *,
+    whole: Sequence[int],
+) -> None:
+    """Add postings to documents, and drop others, given as (document, stem).
+
+    `whole`: those that have all words of their text now. What is added must not be there, or be dropped too.
+    """
+    if dropped:
+        docs, stems = np.array(dropped, np.uint32).T
+        recent.drop_postings(db, stems, docs)
+        runs.drop_postings(db, stems, docs)
+    recent.put(db, postings_of(added))
+    insert_rows(db, "INSERT OR IGNORE INTO whole_document (doc)", 1, [(doc,) for doc in whole])
+    count_change(db)
+
+
+def remove_document(db: sqlite3.Connection, rowid: int) -> None:
+    """Make a record unfindable; nothing happens if it was no document."""
+    row = db.execute("DELETE FROM document WHERE doc = ? RETURNING length, public, lang", (rowid,)).fetchone()
+    if row is not None:
+        length, public, lang = row
+        _change_total(db, bool(public), lang, -1, -length)
+        db.execute("INSERT OR IGNORE INTO forgotten_document (doc) VALUES (?)", (rowid,))
+        count_change(db)
+
+
+def is_tidy(db: sqlite3.Connection) -> bool:
+    """Whether nothing is left to do for `tidy_some`."""
+    forgotten = db.execute("SELECT 1 FROM forgotten_document LIMIT 1").fetchone() is not None
+    return not (forgotten or runs.is_merge_due(db))
+
+
+def tidy_some(db: sqlite3.Connection) -> None:
+    """Some tens of milliseconds of work: a step of a merge, or taking out what was forgotten."""
+    gone = forgotten(db)
+    if runs.is_merge_due(db):
+        runs.merge_some(db, gone)
+    else:
+        tidy_now(db)
+
+
+def tidy_now(db: sqlite3.Connection) -> None:
+    """Take out all postings of documents that are no more."""
+    _drop(db, forgotten(db))
+
+
+def forgotten(db: sqlite3.Connection) -> set[int]:
+    """Documents that are no more, of which there may still be postings."""
+    return {doc for (doc,) in db.execute("SELECT doc FROM forgotten_document")}
+
+
+@value_class
+class Totals:
+    """What scores are computed against: how many documents, and their mean length in stems."""
+
+    documents: int
+    mean_length: float
+
+
+def collection(db: sqlite3.Connection, *, public_only: bool) -> Totals:
+    """The whole collection, or the part of it whose summaries are public."""
+    condition = " WHERE public" if public_only else ""
+    count, length = db.execute(
+        f"SELECT coalesce(sum(documents), 0), coalesce(sum(length), 0) FROM document_total{condition}"  # noqa: S608
+    ).fetchone()
+    return Totals(count, length / count if length else 1.0)
+
+
+def languages(db: sqlite3.Connection) -> set[str]:
+    """The languages of the documents."""
+    return {lang for (lang,) in db.execute("SELECT lang FROM document_total WHERE lang <> ''")}
+
+
+def query_languages(db: sqlite3.Connection, default: str) -> set[str]:
+    """In which the words of a query are read: the documents', and that of texts which do not say theirs."""
+    return {*languages(db), default}
+
+
+class IndexReader:
+    """What one query reads, in one snapshot: recent postings are read once."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._db = db
+        self._recent = recent.all_of(db)
+        self._known: dict[int, PostingList] = {}
+        self.forgotten = forgotten(db)
+        """Documents that are no more, of which there may still be postings."""
+
+    def list_of(self, stem: int) -> PostingList:
+        """Where the postings of a stem are; they are not read yet."""
+        if stem not in self._known:
+            self.look_up((stem,))
+        return self._known[stem]
+
+    def look_up(self, stems: Iterable[int]) -> None:
+        """Find the lists of several stems together, for `list_of`."""
+        new = sorted(set(stems).difference(self._known))
+        if new:
+            parts, places = recent.postings_in(self._recent, new), runs.places_of(self._db, new)
+            for stem in new:
+                self._known[stem] = PostingList(self._db, parts.get(stem, ()), places.get(stem, ()))
+
+    @property
+    def read(self) -> int:
+        """How many postings of runs were read so far."""
+        return sum(one.read for one in self._known.values())
+
+    def has_comments(self) -> bool:
+        return self._db.execute("SELECT 1 FROM record WHERE kind = 'comment' LIMIT 1").fetchone() is not None
+
+    def last_document(self) -> int:
+        """No posting is of a later one; -1 where there is none at all."""
+        [last] = self._db.execute("SELECT max(doc) FROM document").fetchone()
+        return max(-1 if last is None else int(last), max(self.forgotten, default=-1))
+
+    def frequency(self, stems: Iterable[int], *, public_only: bool) -> int:
+        """How many documents have at least one of the stems."""
+        lists = sorted(filter(len, map(self.list_of, stems)), key=len)
+        if not lists:
+            return 0
+        # The longest is counted, not read: only whether it has what the others have is looked up.
+        longest = lists.pop()
+        if not lists and not self.forgotten:
+            return longest.public if public_only else len(longest)
+        gone = np.array(sorted(self.forgotten), np.uint32)
+        others = _documents([entries for one in lists for entries in one.entries()], public_only)
+        others = others[~are_among(others, gone)]
+        held, entries = longest.among(gone)
+        stale = int((are_public(entries[held]) if public_only else held).sum())
+        both, _ = longest.among(others)
+        return (longest.public if public_only else len(longest)) - stale + len(others) - int(both.sum())
+
+    def documents(self, stems: Iterable[int]) -> tuple[Words, Words]:
+        """The documents that have at least one of the stems: all, and those that are public."""
+        parts = [entries for stem in stems for entries in self.list_of(stem).entries()]
+        gone = np.array(list(self.forgotten), np.uint32)
+        every, public = (_documents(parts, public_only=only) for only in (False, True))
+        return every[~are_among(every, gone)], public[~are_among(public, gone)]
+
+    def counts(self, stems: Words) -> NDArray[np.int64]:
+        """How many documents have each of many stems, which ascend; those that are no more count still."""
+        found = np.zeros(len(stems), np.int64)
+        for part in self._recent:
+            found += np.searchsorted(part.stems, stems, "right") - np.searchsorted(part.stems, stems)
+        for run in runs.runs(self._db):
+            found += runs.counts_of(self._db, run, stems)
+        return found
+
+
+def _documents(parts: Sequence[Words], public_only: bool) -> Words:
+    """The documents of some entries, each once."""
+    if not parts:
+        return np.zeros(0, np.uint32)
+    entries = np.concatenate(parts)
+    return distinct(documents_of(entries[are_public(entries)] if public_only else entries))
+
+
+def languages_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, str]:
+    """The language tags of documents."""
+    return dict(select_in(db, "SELECT doc, lang FROM document WHERE doc IN", list(docs)))  # type: ignore[arg-type]
+
+
+def _clear(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
+    """What was a document before must not be found twice."""
+    for (doc,) in list(select_in(db, "SELECT doc FROM document WHERE doc IN", rowids)):
+        remove_document(db, doc)  # type: ignore[arg-type]
+    drop_stale(db, rowids)
+
+
+def drop_stale(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
+    """Take out what is left of earlier records with these numbers, which SQLite gives again."""
+    stale = {doc for (doc,) in select_in(db, "SELECT doc FROM forgotten_document WHERE doc IN", rowids)}
+    if stale:
+        _drop(db, stale)  # type: ignore[arg-type]
+
+
+def _drop(db: sqlite3.Connection, docs: set[int]) -> None:
+    if docs:
+        recent.drop_documents(db, docs)
+        runs.drop_documents(db, docs)
+        db.executemany("DELETE FROM forgotten_document WHERE doc = ?", [(doc,) for doc in docs])
+
+
+def _change_total(db: sqlite3.Connection, public: bool, lang: str, documents: int, length: int) -> None:
+    db.execute(
+        "INSERT INTO document_total (public, lang, documents, length) VALUES (?, ?, ?, ?)"
+        " ON CONFLICT (public, lang) DO UPDATE SET documents = documents + excluded.documents,"
+        " length = length + excluded.length",
+        (public, lang, documents, length),
+    )
+    if documents < 0:
+        db.execute("DELETE FROM document_total WHERE documents <= 0")

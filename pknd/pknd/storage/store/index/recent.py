@@ -1,0 +1,116 @@
+"""Postings of the newest documents, before they are sorted into a run (SPEC, On disk, Postings).
+
+What is written together is one row. Small rows are joined, and when all hold enough documents they
+become a run. A query reads all of them.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterator, Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.number_sets import are_among
+from pknd.storage.store.index.postings import (
+    Codes,
+    Postings,
+    Words,
+    blob_of,
+    codes_of,
+    joined,
+    keys_of,
+    words_of,
+)
+from pknd.storage.store.index.runs import write_run
+
+MOST_ROWS = 8
+"""Small rows are joined when there are so many: a query looks for each stem in each row."""
+_SMALL_POSTINGS = 16 * 1024
+"""A larger row is not written again until it goes into a run."""
+MOST_POSTINGS = 128 * 1024
+"""Recent postings, some 2,000 documents: what a query can look through in a fraction of a millisecond."""
+
+
+def put(db: sqlite3.Connection, postings: Postings) -> None:
+    """Keep sorted postings."""
+    if len(postings) >= MOST_POSTINGS:
+        write_run(db, postings, level=0)
+        return
+    _insert(db, postings)
+    held, small = db.execute(
+        "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_POSTINGS,)
+    ).fetchone()
+    if held >= MOST_POSTINGS:
+        write_run(db, _take(db, below=held + 1), level=0)
+    elif small >= MOST_ROWS:
+        _insert(db, _take(db, below=_SMALL_POSTINGS))
+
+
+def all_of(db: sqlite3.Connection) -> list[Postings]:
+    """Everything that is in no run yet."""
+    return [
+        Postings(words_of(stems), words_of(entries), codes_of(codes))
+        for stems, entries, codes in db.execute("SELECT stems, entries, codes FROM recent_posting")
+    ]
+
+
+def postings_in(parts: Sequence[Postings], stems: Sequence[int]) -> dict[int, list[tuple[Words, Codes]]]:
+    """Find the entries and length codes that some stems have in rows of `all_of`."""
+    found: dict[int, list[tuple[Words, Codes]]] = {}
+    # With numbers of another type numpy would convert all stems first.
+    bounds = np.array([(stem, stem + 1) for stem in stems], np.uint32)
+    for part in parts:
+        for stem, (first, last) in zip(stems, part.stems.searchsorted(bounds).tolist(), strict=True):
+            if first < last:
+                found.setdefault(stem, []).append((part.entries[first:last], part.codes[first:last]))
+    return found
+
+
+def drop_documents(db: sqlite3.Connection, docs: set[int]) -> None:
+    """Take the postings of documents out."""
+    gone = np.array(sorted(docs), np.uint32)
+    _keep(db, lambda postings: ~are_among(postings.docs, gone))
+
+
+def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
+    """Take single postings out, which parallel arrays name."""
+    gone = keys_of(stems, docs)
+    _keep(db, lambda postings: ~are_among(keys_of(postings.stems, postings.docs), gone))
+
+
+def _keep(db: sqlite3.Connection, chosen: Callable[[Postings], NDArray[np.bool_]]) -> None:
+    for rowid, postings in list(_rows(db)):
+        kept = chosen(postings)
+        if kept.all():
+            continue
+        db.execute("DELETE FROM recent_posting WHERE rowid = ?", (rowid,))
+        if kept.any():
+            _insert(db, postings.where(kept))
+
+
+def _rows(db: sqlite3.Connection) -> Iterator[tuple[int, Postings]]:
+    for rowid, stems, entries, codes in db.execute("SELECT rowid, stems, entries, codes FROM recent_posting"):
+        yield rowid, Postings(words_of(stems), words_of(entries), codes_of(codes))
+
+
+def _take(db: sqlite3.Connection, *, below: float) -> Postings:
+    """Delete the rows with fewer postings than `below`, and return these."""
+    rows = db.execute("DELETE FROM recent_posting WHERE count < ? RETURNING stems, entries, codes", (below,))
+    return joined(
+        Postings(words_of(stems), words_of(entries), codes_of(codes)) for stems, entries, codes in rows
+    )
+
+
+def _insert(db: sqlite3.Connection, postings: Postings) -> None:
+    if len(postings):
+        db.execute(
+            "INSERT INTO recent_posting (count, stems, entries, codes) VALUES (?, ?, ?, ?)",
+            (
+                len(postings),
+                blob_of(postings.stems),
+                blob_of(postings.entries),
+                postings.codes.tobytes(),
+            ),
+        )

@@ -1,0 +1,29 @@
+"""Texts and comments that the search index has not read yet (`pknd.library.search.reading`)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+
+from pknd.base.threads import from_any_thread
+
+
+class UnreadFeed:
+    """Says after a commit that there is something to read. `after_commit` belongs to the writer's thread."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        self._tell: Callable[[], None] | None = None
+
+    def watch(self, listener: Callable[[], None]) -> None:
+        """Call `listener` in this event loop after each commit that leaves something unread."""
+        self._tell = from_any_thread(listener)
+
+    def after_commit(self) -> None:
+        if self._tell is None:
+            return
+        [unread] = self._connection.execute(
+            "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
+        ).fetchone()
+        if unread:
+            self._tell()

@@ -1,0 +1,53 @@
+"""The schema of the search index of whole texts."""
+
+from __future__ import annotations
+
+from sqlite_utils import Database
+
+_WHOLE_TEXTS = (
+    # Documents that are found by all words of their text, and not only by those of their summary.
+    "CREATE TABLE whole_document (doc INTEGER PRIMARY KEY)",
+    # The words of each document, each after a line feed (`pknd.storage.store.index.vocabulary`).
+    "CREATE TABLE document_words (doc INTEGER PRIMARY KEY, words TEXT NOT NULL)",
+    # Documents whose text came, or went, since it was last looked at. plain: as the releases before this one
+    # indexed them, without the names of items.
+    "CREATE TABLE unread_document (doc INTEGER PRIMARY KEY, plain INTEGER NOT NULL DEFAULT 0)",
+    "INSERT INTO unread_document (doc, plain) SELECT doc, 1 FROM document",
+    # Whoever changes what is here of a text need not know of the index.
+    """CREATE TRIGGER document_came AFTER INSERT ON document
+        WHEN NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.doc)
+        AND EXISTS (SELECT 1 FROM payload WHERE record = new.doc AND complete)
+    BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.doc); END""",
+    """CREATE TRIGGER document_went AFTER DELETE ON document BEGIN
+        DELETE FROM whole_document WHERE doc = old.doc;
+        DELETE FROM unread_document WHERE doc = old.doc;
+        DELETE FROM document_words WHERE doc = old.doc;
+    END""",
+    """CREATE TRIGGER text_is_here AFTER INSERT ON payload
+        WHEN new.complete AND EXISTS (SELECT 1 FROM document WHERE doc = new.record)
+        AND NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.record)
+    BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.record); END""",
+    """CREATE TRIGGER text_came_or_went AFTER UPDATE OF complete ON payload
+        WHEN new.complete <> EXISTS (SELECT 1 FROM whole_document WHERE doc = new.record)
+        AND EXISTS (SELECT 1 FROM document WHERE doc = new.record)
+    BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.record); END""",
+)
+
+
+def whole_texts(db: Database) -> None:
+    """Note all documents as unread: their texts are read in the background, once the daemon runs."""
+    for statement in _WHOLE_TEXTS:
+        db.execute(statement)
+
+
+def term_vectors(db: Database) -> None:
+    """Note whole texts as unread again, so that they get their vectors in the background."""
+    db.execute(
+        "CREATE TABLE term_vector (doc INTEGER PRIMARY KEY, length INTEGER NOT NULL,"
+        " tokens INTEGER NOT NULL, stems BLOB NOT NULL, sizes BLOB NOT NULL)"
+    )
+    db.execute(
+        "CREATE TRIGGER term_vector_went AFTER DELETE ON document"
+        " BEGIN DELETE FROM term_vector WHERE doc = old.doc; END"
+    )
+    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")

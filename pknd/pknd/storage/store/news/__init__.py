@@ -1,0 +1,1 @@
+"""Tables of arrivals, news and saved questions."""

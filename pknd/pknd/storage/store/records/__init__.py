@@ -1,0 +1,1 @@
+"""Signed records: ingestion, versions, retraction, sums and quotas. Read `ingest.py` first."""

@@ -1,0 +1,268 @@
+"""The one entrance of records into the store, for what was written here and for what peers sent.
+
+The caller has verified the signature; here it is decided whether the record belongs into this store, and
+everything that follows from it (sums, versions, links, index) is written in the same transaction. Many at
+once go through `ingest_many` (`store.records.batch`), with the same result and a fraction of the statements.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.reconciliation.sums import record_period
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import (
+    ABOUT_KINDS,
+    Comment,
+    Device,
+    DeviceRetraction,
+    Grant,
+    Item,
+    Rating,
+    Record,
+    Retraction,
+    Sealed,
+    Share,
+)
+from pkn_protocol.records.relayed import KIND as RELAYED
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
+from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.index.index import add_document
+from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
+from pknd.storage.store.records.relayed import opened
+from pknd.storage.store.records.remarks import add_remark
+from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.removed_devices import is_void
+from pknd.storage.store.records.retract import apply_retraction
+from pknd.storage.store.records.sums import PeriodRow, add_to_sum
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, refresh_item
+from pknd.storage.store.records.void_records import apply_device_retraction
+
+
+def ingest(
+    db: sqlite3.Connection,
+    record: Record,
+    *,
+    now: int,
+    inner: Record | None = None,
+    near: Collection[AuthorId] = (),
+    text: Sketch | None = None,
+) -> Outcome:
+    """Take a verified record in; `now` in ms since 1970.
+
+    `inner` is the opened record of a sealed one; a sealed record that came before its key is given again,
+    with `inner`, when the key is here. `near` are authors within the reader's trust beside those that
+    `set_near` has stored. `text` has all stems of the item's text, where they are at hand.
+    """
+    if not record.understood:
+        # What has to be understood may be a condition on opening it.
+        inner = None
+    known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
+    if known is not None and (inner is None or known[1] is not None):
+        return Outcome(Status.KNOWN, known[1] or known[0])
+    refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
+    if refusal is not None:
+        if known is not None and refusal.status is Status.RETRACTED:
+            # What had been sealed from us turns out to be taken back: others have deleted it long since.
+            remove_records(db, [known[0]])
+            erasure_needed(db)
+        return refusal
+    head = False
+    if known is not None:
+        outer, scope = known[0], known[2]
+    else:
+        scope = scope_of(record)
+        outer, head = _insert(db, record, scope, now, wire=True)
+        add_to_sum(db, PeriodRow(scope, record.author, record_period(record)), record.id, len(record.block))
+    if inner is None:
+        return _apply(db, record, _Place(outer, scope, head, now), near, text)
+    return _take_inner(db, inner, _Place(outer, scope, head, now), near, text)
+
+
+def _take_inner(
+    db: sqlite3.Connection,
+    inner: Record,
+    outer: _Place,
+    near: Collection[AuthorId],
+    text: Sketch | None = None,
+) -> Outcome:
+    """Give the record inside another one a row of its own."""
+    held = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
+    if held is None:
+        rowid, head = _insert(db, inner, outer.scope, outer.now, wire=False)
+    else:
+        rowid, head = held[0], False
+    db.execute("UPDATE record SET inner = ? WHERE rowid = ?", (rowid, outer.rowid))
+    if held is not None:
+        return Outcome(Status.ADDED, rowid)
+    return _apply(db, inner, _Place(rowid, outer.scope, head, outer.now), near, text)
+
+
+@value_class
+class _Place:
+    """Where a record was inserted; `head`: as its item's only version, which needs no comparison."""
+
+    rowid: int
+    scope: bytes
+    head: bool
+    now: int
+
+
+def scope_of(record: Record) -> bytes:
+    return record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
+
+
+def _insert(
+    db: sqlite3.Connection, record: Record, scope: bytes, now: int, *, wire: bool
+) -> tuple[int, bool]:
+    """The row, and whether it is shown as its item's only version."""
+    item = record.item_id if record.is_item else record.item
+    # What `refresh_item` would find, without its questions: most items are new.
+    head = record.is_item and record.understood and not _is_known(db, record.item_id)
+    cursor = db.execute(
+        "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"
+        " understood, head, shown, block) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        (
+            record.id,
+            record.author,
+            record.time,
+            record.kind,
+            scope,
+            record_period(record),
+            wire,
+            item,
+            record.audience,
+            record.expires,
+            now,
+            record.understood,
+            head,
+            head,
+            record.block,
+        ),
+    )
+    rowid = cursor.lastrowid
+    if rowid is None:
+        raise sqlite3.DatabaseError("a row was inserted without a number")
+    if record.replaces:
+        db.executemany(
+            "INSERT OR IGNORE INTO replaced (old, record) VALUES (?, ?)",
+            [(old, rowid) for old in record.replaces],
+        )
+    return rowid, head
+
+
+def _is_known(db: sqlite3.Connection, item: Cid) -> bool:
+    return db.execute("SELECT 1 FROM record WHERE item = ? LIMIT 1", (item,)).fetchone() is not None
+
+
+def _apply(
+    db: sqlite3.Connection,
+    record: Record,
+    place: _Place,
+    near: Collection[AuthorId],
+    text: Sketch | None,
+) -> Outcome:
+    body, rowid = record.body, place.rowid
+    if not record.understood and not isinstance(body, Item):
+        # What it must be understood for may limit what it does: it does nothing. An item is not shown, and
+        # its links and tags lead nowhere, but its payload is asked for when the program is renewed.
+        return Outcome(Status.ADDED, rowid)
+    if isinstance(body, Device):
+        db.execute(
+            "INSERT OR IGNORE INTO device (device, author, record) VALUES (?, ?, ?)",
+            (body.device, record.author, record.id),
+        )
+    elif isinstance(body, DeviceRetraction) and record.audience is None:
+        removal = apply_device_retraction(db, rowid, record, body.device)
+        return Outcome(Status.ADDED, rowid, removed=removal.records)
+    elif isinstance(body, Retraction) and record.item is not None:
+        removal = apply_retraction(db, record, record.item)
+        return Outcome(Status.ADDED, rowid, removed=removal.records)
+    elif isinstance(body, Item):
+        _add_item(db, record, body, place, near, text)
+    elif record.kind == RELAYED:
+        _take_relayed(db, record, place, near)
+    elif record.kind in ABOUT_KINDS:
+        add_remark(db, rowid, record)
+        if isinstance(body, Comment | Rating | Share):
+            note_arrivals(db, [rowid])
+    else:
+        db.execute("UPDATE record SET shown = 1 WHERE rowid = ?", (rowid,))
+    return Outcome(Status.ADDED, rowid)
+
+
+def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: Collection[AuthorId]) -> None:
+    """Take in the remark that a record passes on, if its author wrote the item."""
+    item = db.execute(
+        f"SELECT 1 FROM record WHERE id = ? AND author = ? AND kind IN ({ITEM_KIND_LIST})",  # noqa: S608
+        (record.item, record.author),
+    ).fetchone()
+    relayed = None if item is None else opened(record.block)
+    if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
+        _take_inner(db, relayed.remark, place, near)
+
+
+def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()) -> None:
+    """Take in what the author of an item passed on before the item was here, or was known how to read."""
+    waiting = db.execute(
+        "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL",
+        (item, RELAYED),
+    ).fetchall()
+    for rowid, scope, block in waiting:
+        _take_relayed(db, decoded(block), _Place(rowid, scope, False, now), near)
+
+
+def _add_item(
+    db: sqlite3.Connection,
+    record: Record,
+    item: Item,
+    place: _Place,
+    near: Collection[AuthorId],
+    text: Sketch | None,
+) -> None:
+    rowid = place.rowid
+    note_arrivals(db, [rowid])
+    if place.head:
+        add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
+    else:
+        refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
+    if item.links:
+        db.executemany(
+            "INSERT OR IGNORE INTO link (target, record) VALUES (?, ?)", [(t, rowid) for t in item.links]
+        )
+    if item.tags:
+        db.executemany(
+            "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
+            [(tag.casefold(), rowid) for tag in item.tags],
+        )
+    if item.payload is not None:
+        add_payload(db, rowid, item.payload.cid, item.payload.size)
+    if record.item is None:
+        take_waiting(db, record.id, now=place.now, near=near)
+
+
+def add_payload(db: sqlite3.Connection, rowid: int, cid: Cid, size: int) -> None:
+    """Note what content a record has; it is complete if it is here under another record."""
+    # The same content under another record is complete there only if it is of the same size: a liar's
+    # figure must not make a broken payload whole.
+    twin = db.execute(
+        "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",
+        (cid, size),
+    ).fetchone()
+    db.execute(
+        "INSERT INTO payload (record, cid, size, complete) VALUES (?, ?, ?, ?)",
+        (rowid, cid, size, 0 if twin is None else twin[1]),
+    )
+    if twin is not None:
+        # A new version with the content of the one before: whoever may see it may have the blocks.
+        db.execute(
+            "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use WHERE record = ?",
+            (rowid, twin[0]),
+        )
+
+
+__all__ = ["Outcome", "Status", "add_payload", "ingest", "scope_of", "take_waiting"]

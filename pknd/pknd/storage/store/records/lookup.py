@@ -1,0 +1,350 @@
+"""Reading records: by id, by prefix, as lists of items, as versions of one item."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator, Sequence
+from functools import lru_cache
+from typing import NamedTuple, TypeAlias
+
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
+from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
+from pkn_protocol.values import value_class
+from pknd.storage.store.rows import select_found
+
+MOST_OF_SHORT = 4
+"""Records of one author with the same short id that are given at once: more than one was made on purpose."""
+ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
+OWNER = "owner"
+"""The setting that holds the author whose home this is."""
+NO_FEED_ENTRY = (
+    "record.item NOT IN (SELECT item FROM feed_entry)"
+    " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
+)
+"""Entries of feeds are bookmarks that the user did not make. Without their feed their expiry tells."""
+VISIBLE = (
+    "record.head AND record.shown"
+    " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+)
+"""SQL for what the reader may be shown, but for time: see `filter_clauses`."""
+_VISIBLE_ITEM = f"record.kind IN ({ITEM_KIND_LIST}) AND {VISIBLE}"
+"""The same, since only items are heads. With the kinds SQLite can count in an index."""
+BY_NEAR = (
+    "(record.author IN (SELECT author FROM near)"  # noqa: S608
+    f" OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+)
+"""SQL for records by the user and by people within the horizon."""
+
+IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
+"""SQL for records in a named circle: its members speak to each other there, however near they are."""
+
+
+@value_class
+class Held:
+    """A record of the store, its row, and where it came in."""
+
+    rowid: int
+    record: Record
+    received: int
+    head: bool
+    shown: bool
+    scope: bytes
+
+
+_TAGGINGS = (
+    "record AS said JOIN tag ON tag.record = said.rowid"  # noqa: S608
+    " WHERE said.kind = 'tagging' AND said.shown"
+    " AND (said.author IN (SELECT author FROM person WHERE trust = 'trusted')"
+    f" OR said.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+)
+"""SQL for the tags that the user and trusted people gave to items. Anybody beyond could tag everything with
+everything."""
+COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
+Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
+
+
+@lru_cache(maxsize=1024)
+def decoded(block: bytes) -> Record:
+    """A record that was checked when it was stored."""
+    return decode_record(block)
+
+
+def held_of_row(row: Row) -> Held:
+    """The record of a row of `COLUMNS`."""
+    return Held(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
+
+
+def get(db: sqlite3.Connection, cid: Cid) -> Held | None:
+    row = db.execute(f"SELECT {COLUMNS} FROM record WHERE id = ?", (cid,)).fetchone()  # noqa: S608
+    return None if row is None else held_of_row(row)
+
+
+def get_row(db: sqlite3.Connection, rowid: int) -> Held | None:
+    row = db.execute(f"SELECT {COLUMNS} FROM record WHERE rowid = ?", (rowid,)).fetchone()  # noqa: S608
+    return None if row is None else held_of_row(row)
+
+
+class Travelling(NamedTuple):
+    """A record as it travels, undecoded: most of the work of giving records would be to decode them."""
+
+    block: bytes
+    audience: str | None
+    scope: bytes
+
+
+def of_shorts(
+    db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]
+) -> list[tuple[Cid, Travelling | None]]:
+    """What short ids mean among the records of an author, and (None) among those that were retracted."""
+    found: dict[ShortId, list[tuple[Cid, Travelling | None]]] = {short: [] for short in shorts}
+    for cid, block, audience, scope in select_found(
+        db,
+        # The plus keeps SQLite from going through all records of the author instead of the few ids.
+        "SELECT id, block, audience, scope FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
+        " WHERE +author = ? AND +wire UNION ALL SELECT id, NULL, NULL, NULL"
+        " FROM found CROSS JOIN retracted_record ON id BETWEEN column1 AND column2",
+        [short_id_range(short) for short in found],
+        author,
+    ):
+        found[short_id(cid)].append((cid, None if block is None else Travelling(block, audience, scope)))
+    return [one for meant in found.values() for one in meant[:MOST_OF_SHORT]]
+
+
+def travelling(db: sqlite3.Connection, cid: Cid) -> Travelling | None:
+    """A record by its id."""
+    row = db.execute("SELECT block, audience, scope FROM record WHERE id = ?", (cid,)).fetchone()
+    return None if row is None else Travelling(*row)
+
+
+class Packed(NamedTuple):
+    """A record to be passed on."""
+
+    id: Cid
+    author: AuthorId
+    block: bytes
+
+
+def travelling_about(
+    db: sqlite3.Connection, item: Cid, *, scopes: Collection[bytes], since: int = 0
+) -> list[Packed]:
+    """The versions of an item and the remarks on it that are public or sealed in one of these scopes, the
+    oldest first; `since` in ms since 1970."""
+    rows = db.execute(
+        "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"
+        " UNION SELECT outside.id, outside.author, outside.block, outside.scope, outside.time"
+        " FROM record AS opened JOIN record AS outside ON outside.inner = opened.rowid"
+        " WHERE opened.item = ?1 AND outside.wire AND outside.time >= ?2 ORDER BY 5, 1",
+        (item, since),
+    )
+    return [
+        Packed(Cid(cid), AuthorId(author), block)
+        for cid, author, block, scope, _ in rows
+        if not scope or scope in scopes
+    ]
+
+
+def standing_of(db: sqlite3.Connection, author: AuthorId) -> list[Packed]:
+    """The public records that say who somebody is, and what they retracted; devices first."""
+    kinds = ", ".join(f"'{kind}'" for kind in sorted(STANDING_KINDS))
+    return [
+        Packed(Cid(cid), author, block)
+        for cid, block in db.execute(
+            f"SELECT id, block FROM record WHERE author = ? AND kind IN ({kinds}) AND wire AND scope = x''"  # noqa: S608
+            " ORDER BY kind <> 'device', time, id",
+            (author,),
+        )
+    ]
+
+
+def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -> list[Cid]:
+    """Ids of items, comments and shares between two byte strings; nobody names other records."""
+    return [
+        Cid(cid)
+        for (cid,) in db.execute(
+            # The plus keeps SQLite from going through all records of these kinds instead of the few ids.
+            "SELECT id FROM record WHERE id >= ? AND id <= ?"  # noqa: S608
+            f" AND +kind IN ({ITEM_KIND_LIST}, 'comment', 'share') ORDER BY id LIMIT ?",
+            (low, high, most),
+        )
+    ]
+
+
+@value_class
+class Filter:
+    """Which items to list; conditions are joined by AND.
+
+    `since` and `now` in ms since 1970. `audience`: public, sealed (anything else), or the name that the
+    sealed record says. `tags`: by the item's author, the user, or trusted people; with
+    `authors_tags` by the item's author alone, as whoever asks may not be allowed to know the others.
+    Without `feeds` entries of feeds are left out. `unanswered`: questions within the horizon that only their
+    author or strangers commented on.
+    """
+
+    tags: tuple[str, ...] = ()
+    author: AuthorId | None = None
+    kind: str | None = None
+    since: int | None = None
+    audience: str | None = None
+    now: int = 0
+    authors_tags: bool = False
+    feeds: bool = True
+    unanswered: bool = False
+
+
+def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
+    """The SQL conditions for shown heads that a filter admits, and their parameters."""
+    clauses = [
+        VISIBLE,
+        "(record.expires IS NULL OR record.expires > ?)",
+        # An own item may have been written while the clock was ahead.
+        f"(record.time <= ? OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))",  # noqa: S608
+    ]
+    values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
+    if wanted.author is not None:
+        clauses.append("record.author = ?")
+        values.append(wanted.author)
+    if wanted.kind is not None:
+        clauses.append("record.kind = ?")
+        values.append(wanted.kind)
+    if wanted.since is not None:
+        clauses.append("record.time >= ?")
+        values.append(wanted.since)
+    if wanted.audience == "public":
+        clauses.append("record.scope = x''")
+    elif wanted.audience == "sealed":
+        clauses.append("record.scope <> x''")
+    elif wanted.audience is not None:
+        clauses.append("record.audience = ?")
+        values.append(wanted.audience)
+    if wanted.unanswered:
+        clauses.append(
+            f"record.kind = 'question' AND {BY_NEAR} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+            " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
+            f" AND answer.author <> record.author AND {BY_NEAR.replace('record.', 'answer.')})"
+        )
+    if not wanted.feeds:
+        clauses.append(NO_FEED_ENTRY)
+    for tag in wanted.tags:
+        # Tags nest by "/": a tag stands for all that are below it.
+        folded = tag.casefold()
+        below = [folded, folded + "/", folded + "0"]
+        has = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
+        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = record.rowid AND {has})"  # noqa: S608
+        if wanted.authors_tags:
+            clauses.append(clause)
+            values += below
+        else:
+            clauses.append(f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {has}))")  # noqa: S608
+            values += below * 2
+    return " AND ".join(clauses), values
+
+
+def listed(
+    db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
+) -> list[Held]:
+    """Shown items, newest first; `before` is the (time, row) of the last one of the page before."""
+    clause, values = filter_clauses(wanted)
+    if before is not None:
+        clause += " AND (record.time, record.rowid) < (?, ?)"
+        values += list(before)
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE {clause} ORDER BY record.time DESC, record.rowid DESC LIMIT ?",  # noqa: S608
+        (*values, limit),
+    )
+    return [held_of_row(row) for row in rows]
+
+
+def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
+    """When a record that is held was signed, by its author's clock."""
+    row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()
+    return None if row is None else int(row[0])
+
+
+def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
+    """All versions held of an item, newest first."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
+        " ORDER BY time DESC, id DESC",
+        (item,),
+    )
+    return [held_of_row(row) for row in rows]
+
+
+def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
+    """Shown items that link to an item; those by people near come first, so that no crowd hides them."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM link JOIN record ON record.rowid = link.record"  # noqa: S608
+        f" WHERE link.target = ? AND {VISIBLE}"
+        " ORDER BY record.author IN (SELECT author FROM near) DESC, record.time DESC LIMIT ?",
+        (item, most),
+    )
+    return [held_of_row(row) for row in rows]
+
+
+def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> Held | None:
+    """The current one of a person's records of a kind: of those not replaced, the greatest (time, id)."""
+    row = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE author = ? AND kind = ? AND understood AND NOT EXISTS"  # noqa: S608
+        " (SELECT 1 FROM replaced JOIN record AS later ON later.rowid = replaced.record"
+        "  WHERE replaced.old = record.id AND later.author = record.author AND later.understood)"
+        " ORDER BY time DESC, id DESC LIMIT 1",
+        (author, kind),
+    ).fetchone()
+    return None if row is None else held_of_row(row)
+
+
+def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -> Iterator[Held]:
+    """All records of a kind, oldest first."""
+    condition = "" if author is None else " AND author = ?"
+    values = (kind,) if author is None else (kind, author)
+    for row in db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE kind = ?{condition} ORDER BY time, id",  # noqa: S608
+        values,
+    ):
+        yield held_of_row(row)
+
+
+@value_class
+class StoreCounts:
+    records: int
+    items: int
+    authors: int
+
+
+def counts(db: sqlite3.Connection) -> StoreCounts:
+    records = db.execute("SELECT count(*) FROM record").fetchone()[0]
+    items = db.execute(f"SELECT count(*) FROM record WHERE {_VISIBLE_ITEM}").fetchone()[0]  # noqa: S608
+    authors = db.execute("SELECT count(DISTINCT author) FROM record").fetchone()[0]
+    return StoreCounts(records, items, authors)
+
+
+def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """How many shown items each author has here."""
+    return {
+        AuthorId(author): count
+        for author, count in db.execute(
+            f"SELECT author, count(*) FROM record WHERE {_VISIBLE_ITEM} GROUP BY author"  # noqa: S608
+        )
+    }
+
+
+def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
+    """How many shown items have each tag, by their authors, the user or trusted people; `author`:
+    of the items."""
+    condition = "" if author is None else " AND record.author = :author"
+    shown = f"record.head AND record.shown{condition}"
+    return [
+        (tag, count)
+        for tag, count in db.execute(
+            "SELECT tag, count(*) AS n FROM ("  # noqa: S608
+            f"SELECT tag.tag FROM tag JOIN record ON record.rowid = tag.record WHERE {shown}"
+            f" UNION ALL SELECT tag FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
+            f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {shown})"
+            " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
+            f" WHERE record.item = other.item AND {shown} AND tag.tag = other.tag)"
+            ") GROUP BY tag ORDER BY n DESC, tag LIMIT :limit",
+            {"author": author, "limit": limit},
+        )
+    ]

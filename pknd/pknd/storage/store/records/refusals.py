@@ -1,0 +1,126 @@
+"""Whether a record belongs into the store, or why not."""
+
+from __future__ import annotations
+
+import sqlite3
+from enum import StrEnum
+
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
+from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.sync.wants import BELOW_FLOOR
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.floors import Floor, floor_of
+from pknd.storage.store.records.removed_devices import is_complete, is_listed, removed_at
+from pknd.storage.store.records.retract import owner_has_come, remark_retraction, retraction_against
+
+DEVICE_REMOVED = "its device was removed"
+
+
+class Status(StrEnum):
+    ADDED = "added"
+    KNOWN = "known"
+    RETRACTED = "retracted"
+    REFUSED = "refused"
+    UNKNOWN_DEVICE = "unknown-device"
+
+
+@value_class
+class Outcome:
+    """`rowid`: of the record that people cite (the inner one of a sealed record). `by`: the retraction that
+    forbids the record. `removed`: how many records a retraction has deleted."""
+
+    status: Status
+    rowid: int = 0
+    reason: str = ""
+    by: Cid | None = None
+    removed: int = 0
+
+
+class Facts:
+    """What decides about many records, read once: floors by author, authors by device."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._db = db
+        self._floors: dict[AuthorId, Floor | None] = {}
+        self._authors: dict[bytes, bytes | None] = {}
+        self._removed: dict[tuple[bytes, bytes], bool] = {}
+
+    def floor_of(self, author: AuthorId) -> Floor | None:
+        if author not in self._floors:
+            self._floors[author] = floor_of(self._db, author)
+        return self._floors[author]
+
+    def author_of(self, device: bytes) -> bytes | None:
+        if device not in self._authors:
+            row = self._db.execute("SELECT author FROM device WHERE device = ?", (device,)).fetchone()
+            self._authors[device] = None if row is None else row[0]
+        return self._authors[device]
+
+    def removal_against(self, record: Record, sealed_in: Cid | None) -> Outcome | None:
+        """Why the removal of its device keeps a record out; None: it does not."""
+        signer = (record.author, record.by)
+        if signer not in self._removed:
+            self._removed[signer] = removed_at(self._db, *signer) is not None
+        if not self._removed[signer] or is_listed(self._db, record, sealed_in):
+            return None
+        if is_complete(self._db, *signer):
+            return Outcome(Status.REFUSED, reason=DEVICE_REMOVED)
+        # A missing part may list it. It waits for standing records, like a record of an unknown device.
+        return Outcome(Status.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
+
+
+def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> Outcome | None:
+    """Why a record is not let in, apart from retractions; None: it is."""
+    if record.audience is not None:
+        return Outcome(Status.REFUSED, reason="it is for a circle and was not sealed")
+    if inner is not None and not isinstance(record.body, Sealed):
+        return Outcome(Status.REFUSED, reason="nothing is sealed in it")
+    if record.time > now + REFUSED_AHEAD_MS:
+        return Outcome(Status.REFUSED, reason="its time lies more than a day ahead")
+    if record.expires is not None and record.expires <= now:
+        return Outcome(Status.REFUSED, reason="expired")
+    if not (record.is_standing or record.kind == "grant"):
+        floor = facts.floor_of(record.author)
+        if floor is not None and (record.time, record.id) < (floor.time, floor.id):
+            return Outcome(Status.REFUSED, reason=BELOW_FLOOR)
+    refusal = _device_refusal(record, facts)
+    if refusal is None and inner is not None:
+        if inner.audience is None:
+            return Outcome(Status.REFUSED, reason="a record without an audience was sealed")
+        refusal = _device_refusal(inner, facts, record.id)
+    return refusal
+
+
+def _device_refusal(record: Record, facts: Facts, sealed_in: Cid | None = None) -> Outcome | None:
+    if isinstance(record.body, DeviceRetraction):
+        return None
+    device = record.body.device if isinstance(record.body, Device) else record.by
+    joined = facts.author_of(device)
+    if joined is not None and joined != record.author:
+        return Outcome(Status.REFUSED, reason="the device belongs to another author")
+    if joined is None and not isinstance(record.body, Device):
+        return Outcome(Status.UNKNOWN_DEVICE)
+    return facts.removal_against(record, sealed_in)
+
+
+def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = None) -> Outcome | None:
+    """Why a record is not let in, if it or what is inside it was taken back."""
+    refusal = _retraction_refusal(db, record)
+    return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
+
+
+def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | None:
+    if isinstance(record.body, Retraction) or not (record.is_item or record.item is not None):
+        return None
+    by = retraction_against(db, record.item_id, record.author) or remark_retraction(db, record)
+    if by is None:
+        return None
+    if record.id == record.item_id:
+        # Only now is it known that the retraction came from the item's owner.
+        owner_has_come(db, record.item_id, record.author)
+    elif record.kind in SAID_KINDS:
+        # Peers that still have it may name it again: it need not be fetched.
+        db.execute("INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)", (record.id, by))
+    return Outcome(Status.RETRACTED, by=by)

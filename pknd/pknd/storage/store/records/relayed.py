@@ -1,0 +1,189 @@
+"""Remarks that the author of a sealed item passes on to its readers (SPEC, Records, Relayed remarks).
+
+A `relayed` record that has an effect has the remark's row in `inner`. What is still to be written follows
+from the rows held.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from functools import lru_cache
+
+from pkn_protocol.records.circles import circle_of_one
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import INNER_BYTES
+from pkn_protocol.records.model import Record, Retraction
+from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, current, decoded, get
+from pknd.storage.store.records.removed_devices import is_void
+from pknd.storage.store.records.retract import remark_retraction, retraction_against
+from pknd.storage.store.social.people import device_block
+
+MOST_PASSED_ON = 100
+"""Remarks of one person on one item, earlier versions counted. Each may cost every reader 16 KB of the room
+for the item's author: 1.6 MB at most."""
+_ENVELOPE_BYTES = 512
+"""More than the fields of a `relayed` record take beside what it carries."""
+_MOST_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
+"""Leaves room for one device record. The longest comment has some 10,000 bytes."""
+_REMARKS = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
+
+PASSED_ON_BY_NEAR = (
+    f"EXISTS (SELECT 1 FROM record AS passed WHERE passed.inner = record.rowid AND passed.kind = '{KIND}'"  # noqa: S608
+    " AND passed.author IN (SELECT author FROM near))"
+)
+"""SQL for remarks that people within the horizon pass on. Their writers may be strangers to the user."""
+
+
+@lru_cache(maxsize=1024)
+def opened(block: bytes) -> Relayed | None:
+    """Open a `relayed` record.
+
+    Its signatures take a millisecond. Asked before the record is stored, this spares the writer that time.
+    """
+    return open_relayed(decoded(block))
+
+
+@value_class
+class Due:
+    """A remark, or the retraction of one, that is to be passed on to the `audience` of an item."""
+
+    record: Record
+    item: Cid
+    audience: str
+
+
+@value_class
+class Outdated:
+    """An own `relayed` record that is to be taken back. `retraction`: by the remark's author, if there is one
+    to pass on."""
+
+    id: Cid
+    audience: str
+    retraction: Due | None
+
+
+def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]:
+    """Remarks by trusted people on own sealed items that were written for `me` and are not passed on yet."""
+    # From the few remarks to their items: own items may be many. SQLite keeps the order of a CROSS JOIN.
+    rows = db.execute(
+        "SELECT remark.block, item.id, item.audience FROM record AS remark"  # noqa: S608
+        " CROSS JOIN record AS item ON item.id = remark.item"
+        f" WHERE remark.kind IN ({_REMARKS})"
+        " AND remark.author IN (SELECT author FROM person WHERE trust = 'trusted')"
+        " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
+        f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}) AND item.audience IS NOT NULL"
+        # Members of a named circle write into it themselves.
+        " AND NOT instr(item.audience, '/')"
+        " AND NOT EXISTS (SELECT 1 FROM record AS passed"
+        "  WHERE passed.inner = remark.rowid AND passed.kind = :relayed AND passed.author = :me)"
+        # Retractions that were passed on stand for the remarks that are gone.
+        " AND :most_passed > (SELECT count(*) FROM record AS earlier WHERE earlier.item = item.id"
+        f"  AND earlier.author = remark.author AND earlier.kind IN ({_REMARKS})"
+        "   AND (earlier.time, earlier.id) < (remark.time, remark.id))"
+        "  + (SELECT count(*) FROM record AS passed JOIN record AS said ON said.rowid = passed.inner"
+        "   WHERE passed.item = item.id AND passed.kind = :relayed AND said.kind = 'retraction'"
+        "   AND said.author = remark.author)"
+        " ORDER BY remark.time, remark.id LIMIT :most",
+        {
+            "circle": circle_of_one(me),
+            "me": me,
+            "relayed": KIND,
+            "size": _MOST_REMARK_BYTES,
+            "most_passed": MOST_PASSED_ON,
+            "most": most,
+        },
+    )
+    return [Due(decoded(block), Cid(item), audience) for block, item, audience in rows]
+
+
+def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Outdated]:
+    """Own `relayed` records whose remark was taken back, replaced or voided, or whose author is blocked."""
+    rows = db.execute(
+        "SELECT passed.block, remark.rowid IS NOT NULL FROM record AS passed"
+        " LEFT JOIN record AS remark ON remark.rowid = passed.inner"
+        " WHERE passed.kind = ? AND passed.author = ? AND (remark.rowid IS NULL"
+        "  OR (remark.kind <> 'retraction' AND NOT remark.shown)"
+        "  OR remark.author IN (SELECT author FROM person WHERE trust = 'blocked'))",
+        (KIND, me),
+    )
+    found: list[Outdated] = []
+    for block, is_held in rows:
+        record = decoded(block)
+        if record.audience is None or record.item is None:
+            continue
+        retraction = None if is_held else _taken_back(db, me, record)
+        if is_held or retraction is not None or _carries_void(db, record):
+            passed = retraction if retraction is not None and _is_for(retraction, me) else None
+            due = None if passed is None else Due(passed, record.item, record.audience)
+            found.append(Outdated(record.id, record.audience, due))
+            if len(found) == most:
+                break
+    return found
+
+
+def is_passed_on(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
+    """Whether an own record passes on this one."""
+    row = db.execute(
+        "SELECT 1 FROM record AS said JOIN record AS passed ON passed.inner = said.rowid"
+        " WHERE said.id = ? AND passed.kind = ? AND passed.author = ?",
+        (cid, KIND, me),
+    ).fetchone()
+    return row is not None
+
+
+def name_passed_on(db: sqlite3.Connection, author: AuthorId) -> str | None:
+    """The name that came last with a person's remarks: what they claim to be called."""
+    rows = db.execute(
+        "SELECT passed.block FROM record AS said CROSS JOIN record AS passed ON passed.inner = said.rowid"
+        " WHERE said.author = ? AND passed.kind = ? ORDER BY passed.time DESC, passed.id DESC",
+        (author, KIND),
+    )
+    relayed = (open_relayed(decoded(block), is_verified=True) for (block,) in rows)
+    return next((one.name for one in relayed if one is not None and one.name is not None), None)
+
+
+def passed_on_by(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
+    """The people who pass a remark on."""
+    rows = db.execute("SELECT author FROM record WHERE inner = ? AND kind = ?", (rowid, KIND))
+    return {AuthorId(author) for (author,) in rows}
+
+
+def vouching_for(db: sqlite3.Connection, remark: Record) -> Sequence[Record]:
+    """The records that go with a remark: the device that signed it, and the author's name where it fits."""
+    profile = current(db, remark.author, "profile")
+    if profile is not None:
+        others = _with_devices(db, remark, profile.record)
+        size = sum(len(one.block) for one in (remark, *others))
+        if size + _ENVELOPE_BYTES <= INNER_BYTES:
+            return others
+    return _with_devices(db, remark)
+
+
+def _with_devices(db: sqlite3.Connection, remark: Record, *others: Record) -> Sequence[Record]:
+    devices = dict.fromkeys(one.by for one in (remark, *others))
+    blocks = [block for device in devices if (block := device_block(db, device)) is not None]
+    return (*map(decoded, blocks), *others)
+
+
+def _taken_back(db: sqlite3.Connection, me: AuthorId, record: Record) -> Record | None:
+    """The retraction of the remark that a `relayed` record carries."""
+    relayed = open_relayed(record, is_verified=True)
+    if relayed is None or isinstance(relayed.remark.body, Retraction):
+        return None
+    remark = relayed.remark
+    by = remark_retraction(db, remark) or retraction_against(db, remark.item_id, remark.author)
+    held = None if by is None else get(db, by)
+    return None if held is None else held.record
+
+
+def _carries_void(db: sqlite3.Connection, record: Record) -> bool:
+    """Readers who do not know the remark's author never hear that its device was removed."""
+    relayed = open_relayed(record, is_verified=True)
+    return relayed is not None and is_void(db, relayed.remark)
+
+
+def _is_for(retraction: Record, me: AuthorId) -> bool:
+    return retraction.audience == circle_of_one(me) and retraction.author != me

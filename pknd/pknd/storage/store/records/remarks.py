@@ -1,0 +1,178 @@
+"""Remarks about items: which of them count, and how they are read (SPEC, Records, Remarks).
+
+`shown` of a remark follows from the records held alone, whatever the order in which they came:
+
+- A remark does not count once another one of its kind by the same author names it in `replaces`.
+- Of the other ratings, taggings and shares of one item by one author, the newest by (time, id) counts.
+
+Only `pknd.storage.store.records.ingest` and `pknd.storage.store.records.removal` change it.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.control.items import MOST_RATINGS_BY
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
+from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import BY_NEAR, COLUMNS, IN_CIRCLE, Held, get_row, held_of_row
+
+REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
+"""SQL for remarks, in the words of the partial index on them."""
+_SAID = ", ".join(f"'{kind}'" for kind in sorted(SAID_KINDS))
+# CROSS keeps the order: the other way round all remarks by the author would be read.
+_REPLACED = (
+    "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
+    " WHERE replaced.old = record.id AND later.author = record.author AND later.kind = record.kind"
+    " AND later.understood)"
+)
+COUNTS = "time <= :latest AND (expires IS NULL OR expires > :now)"
+"""SQL for ratings of table `rating` that count at an instant."""
+_TIMELY = (
+    "record.time <= :latest AND (record.expires IS NULL OR record.expires > :now)"
+    " AND NOT EXISTS (SELECT 1 FROM person WHERE person.author = record.author AND trust = 'blocked')"
+)
+
+
+def name_of(remark: Record) -> Cid:
+    """The id of a remark's first version, by which all its versions are known."""
+    return remark.replaces[0] if remark.replaces else remark.id
+
+
+def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
+    """Note what a stored remark says, and which remarks count now."""
+    if isinstance(remark.body, Tagging):
+        db.executemany(
+            "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
+            [(tag.casefold(), rowid) for tag in remark.body.tags],
+        )
+    refresh_remarks(db, remark)
+
+
+def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
+    """Set `shown` of the remarks that may count, or no longer do, since this one came or went."""
+    if remark.kind == "comment":
+        ids = (remark.id, *remark.replaces)
+        rows = db.execute(
+            f"SELECT rowid, shown, understood AND NOT {_REPLACED} FROM record"  # noqa: S608
+            f" WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
+            (*ids, remark.author),
+        ).fetchall()
+        changed = [(rowid, counts) for rowid, shown, counts in rows if bool(shown) != bool(counts)]
+    else:
+        group = (remark.item, remark.kind, remark.author)
+        of_group = f"SELECT rowid FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
+        before = db.execute(f"{of_group} AND shown", group).fetchall()
+        now = db.execute(
+            f"{of_group} AND understood AND NOT {_REPLACED} ORDER BY time DESC, id DESC LIMIT 1", group
+        ).fetchall()
+        changed = [(rowid, False) for (rowid,) in before if (rowid,) not in now]
+        changed += [(rowid, True) for (rowid,) in now if (rowid,) not in before]
+    for rowid, counts in changed:
+        db.execute("UPDATE record SET shown = ? WHERE rowid = ?", (bool(counts), rowid))
+        if remark.kind == "rating":
+            _note_rating(db, rowid, counts=bool(counts))
+
+
+def _note_rating(db: sqlite3.Connection, rowid: int, *, counts: bool) -> None:
+    """Keep the values of the ratings that count where many are read at once."""
+    held = get_row(db, rowid) if counts else None
+    if held is None:
+        db.execute("DELETE FROM rating WHERE record = ?", (rowid,))
+    elif isinstance(held.record.body, Rating):
+        db.execute(
+            "INSERT INTO rating (record, item, author, time, expires, value) VALUES (?, ?, ?, ?, ?, ?)",
+            (
+                rowid,
+                held.record.item,
+                held.record.author,
+                held.record.time,
+                held.record.expires,
+                held.record.body.value,
+            ),
+        )
+
+
+def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
+    """Find row, id and kind of an author's remark and of the versions that replace it. A record that passes a
+    remark on is named like one."""
+    rows = db.execute(
+        f"SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN ({_SAID}) AND rowid IN"  # noqa: S608
+        " (SELECT rowid FROM record WHERE id = ? UNION ALL SELECT record FROM replaced WHERE old = ?)",
+        (author, cid, cid),
+    )
+    return [(rowid, Cid(found), kind) for rowid, found, kind in rows]
+
+
+def current_remark(db: sqlite3.Connection, held: Held) -> Held:
+    """The version of a remark that counts, given any of them."""
+    named = remarks_named(db, name_of(held.record), held.record.author)
+    found = [one for rowid, _, _ in named if (one := get_row(db, rowid)) is not None and one.shown]
+    return max(found, key=lambda one: (one.record.time, one.record.id), default=held)
+
+
+def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[Held]:
+    """All versions held of an author's remarks of a kind on an item, the newest first."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
+        " AND understood ORDER BY shown DESC, time DESC, id DESC",
+        (item, kind, author),
+    )
+    return [held_of_row(row) for row in rows]
+
+
+@value_class
+class Remarks:
+    """The remarks on an item that count, the oldest first. Taggings and ratings are by the user, by people
+    near, and in circles. `rated` is the number and the sum of the ratings; `ratings` has author and value of
+    the newest, the newest first."""
+
+    comments: tuple[Held, ...]
+    shares: tuple[Held, ...]
+    taggings: tuple[Held, ...]
+    rated: tuple[int, int]
+    ratings: tuple[tuple[AuthorId, int], ...]
+
+
+def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
+    """Read the remarks on an item; `now` in ms since 1970."""
+    values = {"item": item, "now": now, "latest": now + MOST_AHEAD_MS}
+
+    def held(kind: str, condition: str = "1") -> tuple[Held, ...]:
+        rows = db.execute(
+            f"SELECT {COLUMNS} FROM record WHERE item = :item AND kind = '{kind}' AND {REMARKS} AND shown"  # noqa: S608
+            f" AND {_TIMELY} AND {condition} ORDER BY time, id",
+            values,
+        )
+        return tuple(map(held_of_row, rows))
+
+    near = (
+        f"FROM rating WHERE item = :item AND {COUNTS} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
+        f" OR (SELECT {IN_CIRCLE} FROM record WHERE record.rowid = rating.record))"
+    )
+    count, total = db.execute(f"SELECT count(*), coalesce(sum(value), 0) {near}", values).fetchone()
+    ratings = db.execute(
+        f"SELECT author, value {near} ORDER BY time DESC, author LIMIT :most",
+        {**values, "most": MOST_RATINGS_BY},
+    ).fetchall()
+    return Remarks(
+        held("comment"),
+        held("share"),
+        held("tagging", f"({BY_NEAR} OR {IN_CIRCLE})"),
+        (count, total),
+        tuple((AuthorId(author), value) for author, value in ratings),
+    )
+
+
+def times_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, int]:
+    """When those of the records that are held were written."""
+    found = {}
+    for cid in ids:
+        row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()
+        if row is not None:
+            found[cid] = int(row[0])
+    return found

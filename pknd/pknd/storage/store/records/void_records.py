@@ -1,0 +1,81 @@
+"""Effect of a device retraction: unlisted records are deleted, and what they did is undone."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.device_removal import removal_part
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import DeviceRetraction, Record, Retraction
+from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.index.doubted_authors import doubted_key
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.removal import Removal, remove_records
+from pknd.storage.store.records.removed_devices import is_complete, remaining_ids
+from pknd.storage.store.records.retract import undo_retraction
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+
+_OWN_KEY = "own-key:"
+"""Settings that name the device keys which this home has had."""
+
+
+def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
+    """Note a stored retraction of a device. The last part of the first removal deletes."""
+    part, was_complete = removal_part(record), is_complete(db, record.author, device)
+    db.execute(
+        "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
+        (rowid, record.author, device, record.time, None if part is None else part.parts),
+    )
+    db.executemany(
+        "INSERT OR IGNORE INTO remaining_record (id, retraction) VALUES (?, ?)",
+        [(cid, rowid) for cid in (() if part is None else part.remaining)],
+    )
+    if was_complete or not is_complete(db, record.author, device):
+        return Removal()
+    if get_setting(db, _OWN_KEY + device.hex()) is not None:
+        # A backup of the removed machine, or that machine found again: it may have the only copies.
+        return Removal()
+    return delete_void(db, record.author, device)
+
+
+def resume_removals(db: sqlite3.Connection, own: DeviceId) -> None:
+    """Note this home's device key, and apply the retractions that an earlier program kept without effect."""
+    put_setting(db, _OWN_KEY + own.hex(), b"")
+    rows = db.execute(
+        "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"
+        " AND rowid NOT IN (SELECT record FROM device_retraction)"
+    )
+    for rowid, block in rows.fetchall():
+        if isinstance((record := decoded(block)).body, DeviceRetraction):
+            apply_device_retraction(db, rowid, record, record.body.device)
+
+
+def delete_void(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:
+    """Delete the records of a removed device that no retraction lists."""
+    remaining = remaining_ids(db, author, device)
+    rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
+    valid = {row for rowid, cid, inner in rows if cid in remaining for row in (rowid, inner)}
+    doubt = get_setting(db, doubted_key(author))
+    void: list[int] = []
+    retractions: list[Record] = []
+    for rowid, cid, _ in rows:
+        if rowid not in valid and (record := _signed_by(db, rowid, device)) is not None:
+            void.append(rowid)
+            if isinstance(record.body, Retraction):
+                retractions.append(record)
+            if cid == doubt:
+                remove_setting(db, doubted_key(author))
+    removal = remove_records(db, void)
+    for retraction in retractions:
+        undo_retraction(db, retraction)
+    if void:
+        erasure_needed(db)
+    return removal
+
+
+def _signed_by(db: sqlite3.Connection, rowid: int, device: DeviceId) -> Record | None:
+    # Searching the bytes spares decoding the records of the author's other devices.
+    row = db.execute(
+        "SELECT block FROM record WHERE rowid = ? AND instr(block, ?)", (rowid, device)
+    ).fetchone()
+    return record if row is not None and (record := decoded(row[0])).by == device else None

@@ -1,0 +1,1 @@
+"""Tables of people, devices, circle keys and invitations."""

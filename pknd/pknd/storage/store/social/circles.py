@@ -1,0 +1,143 @@
+"""Epoch keys that are known here: of one's own circles, and of those one was admitted to."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from functools import lru_cache
+
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import Roster, open_roster
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.settings import put_setting
+
+_CHOICE, _IN = "circle:", b"in"
+"""Settings with the user's choices about circles of others."""
+
+
+@value_class
+class Epoch:
+    key: EpochKey
+    author: AuthorId
+    circle: str
+    current: bool
+
+
+def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
+    row = db.execute("SELECT secret, author, circle, current FROM epoch WHERE tag = ?", (tag,)).fetchone()
+    return None if row is None else Epoch(EpochKey(row[0]), AuthorId(row[1]), row[2], bool(row[3]))
+
+
+def epochs(db: sqlite3.Connection) -> list[Epoch]:
+    """All epochs known here."""
+    return [
+        Epoch(EpochKey(secret), AuthorId(author), circle, bool(current))
+        for secret, author, circle, current in db.execute("SELECT secret, author, circle, current FROM epoch")
+    ]
+
+
+def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
+    """The epochs of one circle, newest first."""
+    return [
+        Epoch(EpochKey(secret), author, circle, bool(current))
+        for secret, current in db.execute(
+            "SELECT secret, current FROM epoch WHERE author = ? AND circle = ?"
+            " ORDER BY current DESC, made DESC",
+            (author, circle),
+        )
+    ]
+
+
+def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
+    """The circles of a person of which an epoch is known here."""
+    rows = db.execute("SELECT DISTINCT circle FROM epoch WHERE author = ? ORDER BY circle", (author,))
+    return [circle for (circle,) in rows]
+
+
+def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
+    """The own circles of which a key is known, and no record: no member was met since a recovery."""
+    rows = db.execute(
+        "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
+        " HAVING NOT max(EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag))",
+        (me,),
+    )
+    return [circle for (circle,) in rows]
+
+
+def rosters(db: sqlite3.Connection) -> list[Roster]:
+    """The rosters in all grants whose epochs are known here as their authors'. Any reader can seal one."""
+    secrets = {(tag, owner): key for tag, owner, key in db.execute("SELECT tag, author, secret FROM epoch")}
+    grants = db.execute("SELECT scope, author, block FROM record WHERE kind = 'grant'")
+    found = [
+        _roster(block, secrets[tag, author]) for tag, author, block in grants if (tag, author) in secrets
+    ]
+    return [roster for roster in found if roster is not None]
+
+
+def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
+    """The circles of others that the user chose to be in (True), or left."""
+    rows = db.execute(
+        "SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_CHOICE, _CHOICE[:-1] + ";")
+    )
+    return {key.removeprefix(_CHOICE): value == _IN for key, value in rows}
+
+
+def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
+    """Note whether the user wants to be in a circle of somebody else."""
+    put_setting(db, _CHOICE + circle, _IN if is_in else b"")
+
+
+@lru_cache(maxsize=1024)
+def _roster(block: bytes, secret: bytes) -> Roster | None:
+    return open_roster(decoded(block), EpochKey(secret))
+
+
+def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
+    """How many shown items are sealed under these epochs."""
+    return sum(
+        db.execute(
+            "SELECT count(*) FROM record AS outside JOIN record ON record.rowid = outside.inner"
+            " WHERE outside.scope = ? AND outside.wire AND record.head AND record.shown",
+            (tag,),
+        ).fetchone()[0]
+        for tag in tags
+    )
+
+
+def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
+    """The grants of an epoch that their author has not replaced, oldest first."""
+    rows = db.execute(
+        "SELECT block FROM record WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
+        " AND NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
+        "  WHERE old = record.id AND later.author = record.author) ORDER BY time, id",
+        (tag, author),
+    )
+    return [decoded(block) for (block,) in rows]
+
+
+def add_epoch(
+    db: sqlite3.Connection, key: EpochKey, author: AuthorId, circle: str, *, now: int, current: bool
+) -> bool:
+    """Remember an epoch's key; whether it was new. A current one takes the place of the one before."""
+    cursor = db.execute(
+        "INSERT OR IGNORE INTO epoch (tag, secret, author, circle, made, current) VALUES (?, ?, ?, ?, ?, 0)",
+        (key.tag, key.secret, author, circle, now),
+    )
+    # Earlier programs filed the keys of all circles under `trusted`.
+    db.execute(
+        "UPDATE epoch SET circle = ?1 WHERE tag = ?2 AND author = ?3 AND circle <> ?1",
+        (circle, key.tag, author),
+    )
+    if current:
+        db.execute(
+            "UPDATE epoch SET current = (tag = ?) WHERE author = ? AND circle = ?", (key.tag, author, circle)
+        )
+    return cursor.rowcount > 0
+
+
+def end_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> None:
+    """The members have changed: the next publication begins a new epoch."""
+    db.execute("UPDATE epoch SET current = 0 WHERE author = ? AND circle = ?", (author, circle))

@@ -1,0 +1,121 @@
+"""Invitations made here, and those of others that are being accepted."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import Any
+
+from pkn_protocol.invitations.invitation import Invitation
+from pkn_protocol.invitations.text import read_invitation
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import value_class
+from pknd.storage.store.engine.erasure import erasure_needed
+
+_MOST_TOLD = 10
+
+
+@value_class
+class SavedInvitation:
+    """An invitation with its history. `own`: made here. Times are in ms.
+
+    `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined`.
+    `ended` says why a received invitation is not tried any more. `proved`: its secret was sent.
+    """
+
+    number: int
+    text: str
+    own: bool
+    made: int
+    petname: str | None = None
+    person: AuthorId | None = None
+    name: str | None = None
+    joined: int | None = None
+    ended: str | None = None
+    proved: bool = False
+
+    @property
+    def content(self) -> Invitation:
+        """Read the text."""
+        return read_invitation(self.text)
+
+
+_COLUMNS = "number, text, own, made, petname, person, name, joined, ended, proved"
+
+
+def saved_invitations(db: sqlite3.Connection, *, own: bool) -> list[SavedInvitation]:
+    """List the invitations made here or received, the oldest first."""
+    query = f"SELECT {_COLUMNS} FROM invitation WHERE own = ? ORDER BY number"  # noqa: S608
+    return [_saved(row) for row in db.execute(query, (own,))]
+
+
+def find_invitation(db: sqlite3.Connection, number: int) -> SavedInvitation | None:
+    row = db.execute(f"SELECT {_COLUMNS} FROM invitation WHERE number = ?", (number,)).fetchone()  # noqa: S608
+    return None if row is None else _saved(row)
+
+
+def save_invitation(
+    db: sqlite3.Connection, text: str, *, own: bool, petname: str | None, now: int
+) -> SavedInvitation:
+    """Save an invitation. One that was received before begins again."""
+    db.execute(
+        "INSERT INTO invitation (text, own, made, petname) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (text)"
+        " DO UPDATE SET made = ?3, petname = coalesce(?4, petname), ended = NULL",
+        (text, own, now, petname),
+    )
+    row = db.execute(f"SELECT {_COLUMNS} FROM invitation WHERE text = ?", (text,)).fetchone()  # noqa: S608
+    return _saved(row)
+
+
+def note_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
+    """Note who joined by an invitation. Return False if it is gone, or was used by somebody else."""
+    changed = db.execute(
+        "UPDATE invitation SET person = ?1, name = ?2, joined = coalesce(joined, ?3), ended = NULL"
+        " WHERE number = ?4 AND coalesce(person, ?1) = ?1",
+        (person, name or None, now, number),
+    )
+    return changed.rowcount == 1
+
+
+def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
+    """List the invitations by which a person joined after a time (ms), the latest first."""
+    query = f"SELECT {_COLUMNS} FROM invitation WHERE joined > ? ORDER BY joined DESC LIMIT ?"  # noqa: S608
+    return [_saved(row) for row in db.execute(query, (after, _MOST_TOLD))]
+
+
+def note_proved(db: sqlite3.Connection, number: int) -> None:
+    """Note that the inviter is about to get the secret, and may have admitted us from now on."""
+    db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
+
+
+def note_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
+    """Note why a received invitation is not tried any more."""
+    db.execute("UPDATE invitation SET ended = ? WHERE number = ?", (reason, number))
+
+
+def remove_invitation(db: sqlite3.Connection, number: int) -> None:
+    """Forget an invitation with its secret."""
+    db.execute("DELETE FROM invitation WHERE number = ?", (number,))
+    erasure_needed(db)
+
+
+def forget_old_invitations(db: sqlite3.Connection, *, own: bool, before: int) -> None:
+    """Forget the invitations that expired before a time (ms)."""
+    for saved in saved_invitations(db, own=own):
+        if saved.content.expires < before:
+            remove_invitation(db, saved.number)
+
+
+def _saved(row: tuple[Any, ...]) -> SavedInvitation:
+    number, text, own, made, petname, person, name, joined, ended, proved = row
+    return SavedInvitation(
+        number,
+        text,
+        bool(own),
+        made,
+        petname,
+        None if person is None else AuthorId(person),
+        name,
+        joined,
+        ended,
+        bool(proved),
+    )

@@ -1,0 +1,92 @@
+"""The `setting` records that the user's devices share, and notice of changes in the tables behind them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from typing import NamedTuple
+
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.settings import PETNAME, TRUST, OwnSetting, own_setting
+from pknd.storage.store.records.removed_devices import is_void, removed_devices
+
+_CHANGES = (
+    *(f"{change} ON {table}" for change in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
+    "INSERT ON epoch",
+    "INSERT ON device_retraction",
+    "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'",
+    "INSERT ON peer WHEN new.author IN (SELECT author FROM near)",
+    "UPDATE ON peer WHEN new.addresses <> old.addresses AND new.author IN (SELECT author FROM near)",
+)
+
+
+class HeldSetting(NamedTuple):
+    """`seen` is the value that this machine had when it last looked. Another one now is a change."""
+
+    setting: OwnSetting
+    seen: bytes
+    received: int | None
+    """None if it was signed in this home."""
+
+
+def shares_state(db: sqlite3.Connection) -> bool:
+    """Tell whether this device has ever admitted or met another one of the user."""
+    return db.execute("SELECT 1 FROM own_setting LIMIT 1").fetchone() is not None
+
+
+def held_settings(db: sqlite3.Connection) -> dict[str, HeldSetting]:
+    found = {}
+    for block, seen, received in db.execute("SELECT block, seen, received FROM own_setting"):
+        record = decode_record(block)
+        if (setting := own_setting(record, record.author)) is not None:
+            found[setting.key] = HeldSetting(setting, seen, received)
+    return found
+
+
+def setting_blocks(db: sqlite3.Connection) -> list[bytes]:
+    return [block for (block,) in db.execute("SELECT block FROM own_setting")]
+
+
+def keep_setting(db: sqlite3.Connection, held: HeldSetting) -> None:
+    db.execute(
+        "INSERT OR REPLACE INTO own_setting (key, block, seen, received) VALUES (?, ?, ?, ?)",
+        (held.setting.key, held.setting.record.block, held.seen, held.received),
+    )
+
+
+def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> list[HeldSetting]:
+    """Take back the trust and the petnames that a thief may have given; return all void settings.
+
+    A loss of trust stays, since it may have been the user's last act on that device.
+    """
+    removed = {device for author, device in removed_devices(db) if author == me}
+    held = held_settings(db).values() if removed else ()
+    void = [one for one in held if one.setting.record.by in removed and is_void(db, one.setting.record)]
+    for setting in (one.setting for one in void if one.received is not None):
+        if setting.topic == TRUST:
+            db.execute(
+                "UPDATE person SET trust = replace(trust, 'trusted', 'none'), since = min(since, ?)"
+                " WHERE lower(hex(author)) = ?",
+                (now, setting.name),
+            )
+        elif setting.topic == PETNAME:
+            db.execute("UPDATE person SET petname = NULL WHERE lower(hex(author)) = ?", (setting.name,))
+    return void
+
+
+def watch_own_state(db: sqlite3.Connection, changed: Callable[[], object]) -> None:
+    """Call `changed` in the writer's thread, before the commit, whenever a part of the own state is written.
+
+    A call beside each write could be forgotten, and the other devices would miss that change.
+    """
+
+    def tell() -> None:
+        changed()
+
+    db.create_function("own_state_changed", 0, tell)
+    for number, change in enumerate(_CHANGES):
+        db.execute(
+            f"CREATE TEMP TRIGGER IF NOT EXISTS own_state_{number} AFTER {change}"
+            " BEGIN SELECT own_state_changed(); END"
+        )

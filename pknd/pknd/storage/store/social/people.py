@@ -1,0 +1,149 @@
+"""What the user thinks of people, and what people say of each other."""
+
+from __future__ import annotations
+
+import sqlite3
+import time
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Profile, Vouch
+from pkn_protocol.trust.vouches import standing_vouches
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.settings import put_setting
+from pknd.storage.store.social.own_settings import shares_state
+
+_CHOSEN = "chosen:"
+"""Settings with the petname that the user last typed for a person."""
+
+
+@value_class
+class Opinion:
+    """`trust` is trusted, blocked, or none of somebody who has a petname from before."""
+
+    trust: str
+    petname: str | None
+
+
+def opinions(db: sqlite3.Connection) -> dict[AuthorId, Opinion]:
+    return {
+        AuthorId(author): Opinion(trust, petname)
+        for author, trust, petname in db.execute("SELECT author, trust, petname FROM person")
+    }
+
+
+def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: str | None, now: int) -> None:
+    """Store an opinion and a petname.
+
+    Among several devices the latest opinion counts. There a new petname must not make an old opinion new.
+    """
+    db.execute(
+        "INSERT INTO person (author, trust, petname, since) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (author)"
+        " DO UPDATE SET trust = ?2, petname = ?3,"
+        " since = CASE WHEN trust = ?2 AND ?5 THEN since ELSE max(?4, since + 1) END",
+        (author, trust, petname, now, shares_state(db)),
+    )
+
+
+def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None:
+    """Neither trust nor block a person any more; the petname stays, so that it can be undone.
+
+    Without a petname nothing stays, except where friends or other devices may bring an older opinion.
+    """
+    db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
+    if shares_state(db):
+        return
+    db.execute(
+        "DELETE FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)",
+        (author,),
+    )
+
+
+def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
+    """As if nothing had ever been thought of somebody. Other devices still have to hear that trust ended."""
+    if shares_state(db):
+        db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
+    else:
+        db.execute("DELETE FROM person WHERE author = ?", (author,))
+
+
+def choose_petname(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
+    """Note that a petname is the user's own word. Others are taken from what people claim."""
+    put_setting(db, _CHOSEN + author.hex(), petname.encode())
+
+
+def chosen_petnames(db: sqlite3.Connection) -> dict[AuthorId, str]:
+    """The petname that the user last typed for each person, who may have another one by now."""
+    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_CHOSEN + "*",))
+    return {AuthorId(bytes.fromhex(key.removeprefix(_CHOSEN))): value.decode() for key, value in rows}
+
+
+def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
+    row = db.execute("SELECT author FROM person WHERE petname = ?", (petname,)).fetchone()
+    return None if row is None else AuthorId(row[0])
+
+
+def vouches(db: sqlite3.Connection, *, now: int | None = None) -> dict[AuthorId, frozenset[AuthorId]]:
+    """Who vouches for whom at `now` (ms since 1970; the clock's time where it is not given)."""
+    moment = time.time_ns() // 1_000_000 if now is None else now
+    return standing_vouches((held.record for held in of_kind(db, "vouch")), now=moment)
+
+
+def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) -> Cid | None:
+    """The id of an author's latest vouch record about a person, given or taken back."""
+    found = None
+    for held in of_kind(db, "vouch", author):
+        if isinstance(held.record.body, Vouch) and held.record.body.person == person:
+            found = held.record.id
+    return found
+
+
+def claimed_names(db: sqlite3.Connection) -> dict[AuthorId, str]:
+    """What everybody's current profile claims: of those that its author has not replaced, the latest."""
+    profiles = [held.record for held in of_kind(db, "profile") if held.record.understood]
+    replaced = {(record.author, old) for record in profiles for old in record.replaces}
+    return {
+        record.author: record.body.name
+        for record in profiles
+        if isinstance(record.body, Profile) and (record.author, record.id) not in replaced
+    }
+
+
+def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
+    """Everybody of whom there is a record, a device, or an opinion."""
+    return {
+        AuthorId(author)
+        for (author,) in db.execute(
+            "SELECT * FROM (SELECT DISTINCT author FROM record)"
+            " UNION SELECT author FROM peer WHERE author IS NOT NULL UNION SELECT author FROM person"
+        )
+    }
+
+
+def devices_of(db: sqlite3.Connection, author: AuthorId) -> list[DeviceId]:
+    """The devices of a person, without those that they have removed."""
+    rows = db.execute(
+        "SELECT device FROM device WHERE author = ?1"
+        " EXCEPT SELECT device FROM device_retraction WHERE author = ?1 ORDER BY device",
+        (author,),
+    )
+    return [DeviceId(device) for (device,) in rows]
+
+
+def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:
+    row = db.execute("SELECT author FROM device WHERE device = ?", (device,)).fetchone()
+    return None if row is None else AuthorId(row[0])
+
+
+def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
+    """The record that joins a device to its author, if it is held."""
+    row = db.execute(
+        "SELECT record.block FROM device JOIN record ON record.id = device.record WHERE device.device = ?",
+        (device,),
+    ).fetchone()
+    return None if row is None else bytes(row[0])
+
+
+def device_record(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
+    row = db.execute("SELECT record FROM device WHERE device = ?", (device,)).fetchone()
+    return None if row is None else Cid(row[0])

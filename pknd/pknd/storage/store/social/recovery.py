@@ -1,0 +1,275 @@
+"""A person's own state: read from the tables for recovery records, and put back from them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from itertools import groupby
+
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import AuthorId, Cid, cid_digest
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.recovery import (
+    KIND,
+    DatedState,
+    KnownEpoch,
+    KnownPerson,
+    SelfState,
+    merged_people,
+    open_recovery,
+    unknown_to,
+)
+from pkn_protocol.records.rosters import named_circles
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.social.circles import add_epoch, end_epoch, rosters
+from pknd.storage.store.social.other_devices import take_state
+from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.people import holder_of_petname, set_opinion
+
+_CIRCLE = "trusted"
+OWN_STATE = "own-state"
+"""The setting with the digest of the own state that was written last."""
+_CAME_BACK = "own-state-came-back"
+"""The setting with the time at which an own state came back last, in decimal digits."""
+_READ = "own-states-read"
+"""The setting with the first bytes of the ids of recovery records that were read."""
+_MARK_BYTES = 8
+_MOST_READ = 64
+"""The newest recovery records are read: keys and opinions of older ones are in them too."""
+_SERIES_RECORDS = 32
+"""Together with the wait between records, which grows with those of the last day, this keeps a loop that
+changes trust from writing more than one an hour."""
+_SERIES_KEPT = 2
+"""The current series and the one before it: the first record of the current one may not have spread yet."""
+
+
+@value_class
+class RecoveryProgress:
+    """The database lacks own records that friends may hold; times in ms since 1970.
+
+    `began`: recovery records that this device signed count up to then. `applied`: the time of the own state
+    that is back, 0 until all of one is. `came_back`: when a state was put back last, else 0.
+    """
+
+    began: int
+    applied: int
+    came_back: int
+
+
+def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
+    row = db.execute("SELECT began, applied FROM recovery").fetchone()
+    return None if row is None else RecoveryProgress(row[0], row[1], int(get_setting(db, _CAME_BACK) or 0))
+
+
+def begin_recovery(db: sqlite3.Connection, now: int) -> None:
+    """Note that friends may hold more than this database; own states of before `now` count from here on."""
+    db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
+    remove_setting(db, _CAME_BACK)
+    remove_setting(db, _READ)
+
+
+def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
+    """Note that a device of the user has given the own state, so that this one need not wait for friends.
+
+    A recovery `by_words` stays on record, since the author's secret has yet to leave the disk.
+    """
+    if by_words:
+        _note_applied(db, now)
+    else:
+        db.execute("DELETE FROM recovery")
+
+
+def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
+    """Note that this device signed a recovery record at `time` (ms) and does not know it.
+
+    So the database is older than it was.
+    """
+    db.execute(
+        "INSERT INTO recovery (one, began) VALUES (1, ?1) ON CONFLICT DO UPDATE SET began = max(began, ?1)",
+        (time,),
+    )
+
+
+def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
+    """The opinions and the keys, each in a steady order, the newest first.
+
+    The keys are those of the trusted circle and of circles of one. Of a named circle it is the last one,
+    which shows that there is such a circle: its members give back the rest.
+    """
+    people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
+    epochs = db.execute(
+        "SELECT secret, circle, made FROM epoch WHERE author = ? AND (circle = ? OR circle LIKE 'did:key:%')"
+        " ORDER BY made DESC, tag",
+        (me, _CIRCLE),
+    )
+    named = [
+        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (one.last.tag,)).fetchone()
+        for _, one in sorted(named_circles(rosters(db)).items())
+        if one.owner == me and one.members
+    ]
+    return SelfState(
+        tuple(KnownPerson(AuthorId(author), *rest) for author, *rest in people),
+        tuple(KnownEpoch(*row) for row in (*epochs, *named)),
+    )
+
+
+def own_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Record]:
+    """The recovery records of this person, newest first."""
+    return [held.record for held in of_kind(db, KIND, me)][::-1]
+
+
+def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
+    """Those that no other one replaces, newest first."""
+    records = own_recovery_records(db, me)
+    replaced = _replaced(records)
+    return [record.id for record in records if record.id not in replaced]
+
+
+def own_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
+    """Return the series that the next recovery record belongs to, None for a new one; and those to retract.
+
+    Series from before a recovery stay: a friend may still bring a newer state of one.
+    """
+    back = recovery_progress(db)
+    series = db.execute(
+        "SELECT item, count(*) FROM record WHERE kind = ? AND author = ? AND item IS NOT NULL GROUP BY item"
+        " HAVING min(time) > ? ORDER BY max(time) DESC, item",
+        (KIND, me, 0 if back is None else back.began),
+    ).fetchall()
+    current = Cid(series[0][0]) if series and series[0][1] < _SERIES_RECORDS else None
+    return current, [Cid(item) for item, _ in series[_SERIES_KEPT:]]
+
+
+def put_back_state(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int, repairing: bool = False
+) -> bool:
+    """Put back what the recovery records say that `keys` open, if one came that was not read yet.
+
+    `keys` begin with that of this device; `now` in ms since 1970. Return whether keys or opinions changed.
+    `repairing`: the opinions here are those of a backup, so one that the records lack was given up.
+    """
+    if shares_state(db):
+        return _take_states_of_devices(db, me, keys, now=now)
+    back = recovery_progress(db)
+    if back is None:
+        return False
+    records = [
+        record
+        for record in own_recovery_records(db, me)
+        if record.by != keys[0].public or record.time <= back.began
+    ][:_MOST_READ]
+    marks = {cid_digest(record.id)[:_MARK_BYTES] for record in records}
+    read = get_setting(db, _READ) or b""
+    if marks <= {read[at : at + _MARK_BYTES] for at in range(0, len(read), _MARK_BYTES)}:
+        return False
+    put_setting(db, _READ, b"".join(sorted(marks)))
+    opened = [(record, state) for record in records if (state := _opened(record, keys)) is not None]
+    if not opened:
+        return False
+    changed = sum(
+        add_epoch(db, EpochKey(one.secret), me, one.circle, now=one.made, current=False)
+        for _, state in opened
+        for one in state.epochs
+    )
+    states = _current_states(opened)
+    is_copy = not repairing and max(opened, key=lambda one: one[0].time)[0].by == keys[0].public
+    if _put_back_people(db, me, states, began=back.began, is_copy=is_copy) or not back.applied:
+        # The current key may be known to a person who lost the user's trust meanwhile.
+        end_epoch(db, me, _CIRCLE)
+        changed += 1
+    newest = max(states, key=lambda one: one.time)
+    # Until all of it is here, no own state is written: it would lack people.
+    db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
+    put_setting(db, _CAME_BACK, b"%d" % now)
+    return changed > 0
+
+
+def forget_states(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void: Collection[Cid]
+) -> None:
+    """Drop the opinions that came back from `void` recovery records alone: a thief may have written those.
+
+    `put_back_state` then reads the other records again.
+    """
+    records = own_recovery_records(db, me)
+    if recovery_progress(db) is None or not any(record.id in void for record in records):
+        return
+    said: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
+    for record in records:
+        # This device's own states repeat what came back.
+        if record.by != keys[0].public and (state := _opened(record, keys)) is not None:
+            said[record.id in void] |= {(one.author, one.trust, one.since) for one in state.people}
+    db.executemany(
+        "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?", said[True] - said[False]
+    )
+    remove_setting(db, _READ)
+
+
+def _take_states_of_devices(
+    db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
+) -> bool:
+    """Take the newest whole state of each other device, and the one that this device has lost."""
+    back, changed = recovery_progress(db), False
+    lost = -1 if back is None else back.began
+    records = [one for one in own_recovery_records(db, me) if one.by != keys[0].public or one.time <= lost]
+    read: set[bytes] = set()
+    # After a recovery by words there is no better source of trust than the lost devices.
+    has_nothing = back is not None and not back.applied and len(keys) > 1
+    for (_, by), group in groupby(records[:_MOST_READ], key=lambda one: (one.time, one.by)):
+        parts = [state for one in group if by not in read and (state := _opened(one, keys)) is not None]
+        if parts and len({one.part for one in parts}) == parts[0].parts:
+            read.add(by)
+            for part in parts:
+                changed |= take_state(db, me, part, is_own=has_nothing or by == keys[0].public)
+    if keys[0].public in read or (read and has_nothing):
+        _note_applied(db, now)
+    return changed
+
+
+def _note_applied(db: sqlite3.Connection, now: int) -> None:
+    if db.execute("UPDATE recovery SET applied = ? WHERE NOT applied", (now,)).rowcount:
+        put_setting(db, _CAME_BACK, b"%d" % now)
+
+
+def _opened(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:
+    return next((state for key in keys if (state := open_recovery(record, key)) is not None), None)
+
+
+def _replaced(records: Sequence[Record]) -> set[Cid]:
+    return {old for record in records for old in record.replaces}
+
+
+def _current_states(opened: Sequence[tuple[Record, SelfState]]) -> list[DatedState]:
+    """The states that no other one replaces, each joined of its parts."""
+    replaced = _replaced([record for record, _ in opened])
+    found: list[DatedState] = []
+    for (time, _), group in groupby(opened, key=lambda one: (one[0].time, one[0].by)):
+        parts = [state for record, state in group if record.id not in replaced]
+        if parts:
+            people = tuple(person for state in parts for person in state.people)
+            found.append(DatedState(time, people, len({one.part for one in parts}) == parts[0].parts))
+    return found
+
+
+def _put_back_people(
+    db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int, is_copy: bool
+) -> bool:
+    """Make the opinions those of the states, apart from those that the user has formed since; whether any
+    changed. `is_copy`: the newest state is by this device's key, perhaps from a copy of this home."""
+    question = "SELECT author, trust, petname FROM person ORDER BY author"
+    before = db.execute(question).fetchall()
+    older = db.execute(
+        "SELECT author, trust, petname, since FROM person WHERE since <= ?",
+        (min(began, max(one.time for one in states)),),
+    ).fetchall()
+    kept = unknown_to([KnownPerson(*row) for row in older], states) if is_copy else set()
+    db.executemany("DELETE FROM person WHERE author = ?", [row[:1] for row in older if row[0] not in kept])
+    for one in merged_people(states):
+        if one.author == me or db.execute("SELECT 1 FROM person WHERE author = ?", (one.author,)).fetchone():
+            continue
+        taken = one.petname is not None and holder_of_petname(db, one.petname) is not None
+        set_opinion(db, one.author, one.trust, None if taken else one.petname, one.since)
+    return bool(db.execute(question).fetchall() != before)

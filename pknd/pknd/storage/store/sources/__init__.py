@@ -1,0 +1,1 @@
+"""Tables of the origins of own items: files, folders, imports, feeds and web pages."""

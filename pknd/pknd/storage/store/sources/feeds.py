@@ -1,0 +1,235 @@
+"""Feeds that the user follows: when to look at them, and which items their entries are (SPEC, On disk)."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
+from pknd.storage.store.rows import parts, select_in
+
+_FEED = (
+    "number, url, title, site, tags, every, etag, modified, added, looked, due, not_before, failures, problem"
+)
+_ENTRY = "feed, guid, address, digest, item, record, written, expires, listed"
+_AT_ONCE = 500
+
+
+@value_class
+class StoredFeed:
+    """Times in ms. `every` None: as often as the setting says. `due` None: the feed has ended."""
+
+    number: int
+    url: str
+    title: str = ""
+    site: str = ""
+    tags: tuple[str, ...] = ()
+    every: int | None = None
+    etag: str | None = None
+    modified: str | None = None
+    added: int = 0
+    looked: int | None = None
+    due: int | None = 0
+    not_before: int = 0
+    failures: int = 0
+    problem: str | None = None
+
+
+@value_class
+class StoredEntry:
+    """An entry and the version that came of it; see the schema."""
+
+    feed: int
+    guid: bytes
+    address: bytes | None
+    digest: bytes
+    item: Cid
+    record: Cid
+    written: int
+    expires: int | None
+    listed: bool = True
+
+
+@value_class
+class StoredEnclosure:
+    """Recording, film or file of an entry; `size` as the feed says, 0 where it says none."""
+
+    url: str
+    media_type: str
+    size: int
+
+
+def all_feeds(db: sqlite3.Connection) -> list[StoredFeed]:
+    rows = db.execute(f"SELECT {_FEED} FROM feed ORDER BY title COLLATE NOCASE, number")  # noqa: S608
+    return [_feed(row) for row in rows]
+
+
+def feed_numbered(db: sqlite3.Connection, number: int) -> StoredFeed | None:
+    row = db.execute(f"SELECT {_FEED} FROM feed WHERE number = ?", (number,)).fetchone()  # noqa: S608
+    return None if row is None else _feed(row)
+
+
+def feed_at(db: sqlite3.Connection, url: str) -> StoredFeed | None:
+    row = db.execute(f"SELECT {_FEED} FROM feed WHERE url = ?", (url,)).fetchone()  # noqa: S608
+    return None if row is None else _feed(row)
+
+
+def add_feed(db: sqlite3.Connection, feed: StoredFeed) -> int:
+    """Keep a new feed, and return its number; that of `feed` is not used."""
+    columns, values = _FEED.partition(", ")[2], _values(feed)
+    marks = ", ".join("?" * len(values))
+    found = db.execute(f"INSERT INTO feed ({columns}) VALUES ({marks}) RETURNING number", values)  # noqa: S608
+    return int(found.fetchone()[0])
+
+
+def put_feed(db: sqlite3.Connection, feed: StoredFeed) -> None:
+    """Note what has become of a feed, unless it was removed meanwhile."""
+    columns = " = ?, ".join(_FEED.split(", ")[1:])
+    db.execute(f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?", (*_values(feed), feed.number))  # noqa: S608
+
+
+def remove_feed(db: sqlite3.Connection, number: int) -> None:
+    """Forget a feed. Its entries stay items, and are news no more."""
+    db.execute(
+        "DELETE FROM news WHERE reason = 'feed' AND record IN (SELECT rowid FROM record WHERE item IN"
+        " (SELECT item FROM feed_entry WHERE feed = ?))",
+        (number,),
+    )
+    db.execute("DELETE FROM feed WHERE number = ?", (number,))
+
+
+def entries_of(db: sqlite3.Connection, feed: int) -> dict[bytes, StoredEntry]:
+    """The entries of a feed that are remembered, by the digest of what it calls them."""
+    rows = db.execute(f"SELECT {_ENTRY} FROM feed_entry WHERE feed = ?", (feed,))  # noqa: S608
+    return {entry.guid: entry for entry in map(_entry, rows)}
+
+
+def entries_at(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[bytes, StoredEntry]:
+    """Entries of any feed by the digests of their web addresses."""
+    found = {}
+    for part in parts(list(addresses), _AT_ONCE):
+        for row in select_in(db, f"SELECT {_ENTRY} FROM feed_entry WHERE address IN", part):  # noqa: S608
+            entry = _entry(row)
+            found[entry.address or b""] = entry
+    return found
+
+
+def marked_entries(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[StoredEntry]:
+    """Entries that expire, although the user has said something about them."""
+    rows = db.execute(
+        f"SELECT {_ENTRY} FROM feed_entry WHERE expires IS NOT NULL AND item IN"  # noqa: S608
+        " (SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share') AND author = ?)"
+        " LIMIT ?",
+        (me, most),
+    )
+    return [_entry(row) for row in rows]
+
+
+def removable_entries(db: sqlite3.Connection, feed: int, me: AuthorId) -> list[Cid]:
+    """The entries of a feed that the user has neither changed nor said anything about, and that no other feed
+    has."""
+    rows = db.execute(
+        "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"
+        " AND EXISTS (SELECT 1 FROM record WHERE id = one.record AND head)"
+        " AND NOT EXISTS (SELECT 1 FROM feed_entry AS other WHERE other.item = one.item AND other.feed <> ?1)"
+        " AND NOT EXISTS (SELECT 1 FROM record WHERE record.item = one.item AND author = ?2"
+        " AND kind IN ('comment', 'rating', 'tagging', 'share'))",
+        (feed, me),
+    )
+    return [Cid(item) for (item,) in rows]
+
+
+def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
+    """Remember entries; those of a feed that was removed meanwhile are left out."""
+    for one in entries:
+        db.execute(
+            f"INSERT OR REPLACE INTO feed_entry ({_ENTRY}) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"  # noqa: S608
+            " WHERE EXISTS (SELECT 1 FROM feed WHERE number = ?1)",
+            (
+                one.feed,
+                one.guid,
+                one.address,
+                one.digest,
+                one.item,
+                one.record,
+                one.written,
+                one.expires,
+                one.listed,
+            ),
+        )
+
+
+def note_listed(db: sqlite3.Connection, feed: int, listed: Collection[bytes], *, now: int) -> None:
+    """Note which entries a feed still has, and forget the others once their items have expired."""
+    db.execute("UPDATE feed_entry SET listed = 0 WHERE feed = ?", (feed,))
+    db.executemany(
+        "UPDATE feed_entry SET listed = 1 WHERE feed = ? AND guid = ?", [(feed, one) for one in listed]
+    )
+    db.execute("DELETE FROM feed_entry WHERE feed = ? AND NOT listed AND expires <= ?", (feed, now))
+
+
+def entry_counts(db: sqlite3.Connection) -> dict[int, int]:
+    """How many entries of each feed are held."""
+    rows = db.execute(
+        "SELECT feed, count(*) FROM feed_entry"
+        " WHERE EXISTS (SELECT 1 FROM record WHERE item = feed_entry.item) GROUP BY feed"
+    )
+    return dict(rows.fetchall())
+
+
+def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
+    """The number and the title of the feed that an item is an entry of."""
+    row = db.execute(
+        "SELECT number, title FROM feed_entry JOIN feed ON number = feed WHERE item = ?"
+        " ORDER BY number LIMIT 1",
+        (item,),
+    ).fetchone()
+    return None if row is None else (int(row[0]), str(row[1]))
+
+
+def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:
+    """Whether an item is an entry of a feed that is new to the user. A later version is no news of its own,
+    but takes the place of one that the user has not seen yet."""
+    if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
+        return False
+    unseen = "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"
+    return not later or db.execute(unseen, (item,)).fetchone() is not None
+
+
+def put_enclosures(db: sqlite3.Connection, item: Cid, enclosures: Sequence[StoredEnclosure]) -> None:
+    db.execute("DELETE FROM enclosure WHERE item = ?", (item,))
+    db.executemany(
+        "INSERT INTO enclosure (item, position, url, type, size) VALUES (?, ?, ?, ?, ?)",
+        [(item, at, one.url, one.media_type, one.size) for at, one in enumerate(enclosures)],
+    )
+
+
+def enclosures_of(db: sqlite3.Connection, item: Cid) -> list[StoredEnclosure]:
+    rows = db.execute("SELECT url, type, size FROM enclosure WHERE item = ? ORDER BY position", (item,))
+    return [StoredEnclosure(*row) for row in rows]
+
+
+def forget_lost_enclosures(db: sqlite3.Connection) -> None:
+    """Forget the enclosures of items that are no longer here."""
+    db.execute(
+        "DELETE FROM enclosure WHERE NOT EXISTS (SELECT 1 FROM record WHERE record.item = enclosure.item)"
+    )
+
+
+def _feed(row: Any) -> StoredFeed:
+    number, url, title, site, tags, *rest = row
+    return StoredFeed(number, url, title, site, tuple(json.loads(tags)), *rest)
+
+
+def _values(feed: StoredFeed) -> tuple[object, ...]:
+    values = [getattr(feed, name) for name in _FEED.split(", ")[1:]]
+    values[3] = json.dumps(feed.tags, ensure_ascii=False)
+    return tuple(values)
+
+
+def _entry(row: Any) -> StoredEntry:
+    feed, guid, address, digest, item, record, written, expires, listed = row
+    return StoredEntry(feed, guid, address, digest, Cid(item), Cid(record), written, expires, bool(listed))

@@ -1,0 +1,77 @@
+"""Followed folders, and which states of their files are known."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Collection, Iterable
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+from pknd.storage.store.rows import insert_rows
+
+
+@value_class
+class FollowedFolder:
+    """`audience` is as the user asked for it; a file without one gets `usual`. Files go out after `rest`
+    seconds without a change. `is_mount`: it was a mount point when the user followed it."""
+
+    path: Path
+    audience: str | None
+    usual: str
+    rest: float
+    is_mount: bool = False
+
+
+def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
+    """List the followed folders by their paths."""
+    rows = db.execute("SELECT path, audience, usual, rest, mount FROM followed_folder ORDER BY path")
+    return [
+        FollowedFolder(Path(os.fsdecode(path)), audience, usual, rest, bool(mount))
+        for path, audience, usual, rest, mount in rows
+    ]
+
+
+def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterable[bytes]) -> None:
+    """Note a folder and the known states of its files, in place of what was noted before."""
+    unfollow_folder(db, folder.path)
+    db.execute(
+        "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",
+        (os.fsencode(folder.path), folder.audience, folder.usual, folder.rest, folder.is_mount),
+    )
+    note_stamps(db, folder.path, stamps)
+
+
+def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
+    """Forget a folder; its items stay."""
+    number = _number(db, path)
+    if number is not None:
+        db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
+        db.execute("DELETE FROM followed_folder WHERE number = ?", (number,))
+
+
+def known_stamps(db: sqlite3.Connection, path: Path) -> set[bytes]:
+    """Return the known states of a folder's files."""
+    rows = db.execute("SELECT stamp FROM followed_file WHERE folder = ?", (_number(db, path),))
+    return {stamp for (stamp,) in rows}
+
+
+def note_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> None:
+    """Note states of files; nothing if the folder is no longer followed."""
+    number = _number(db, path)
+    if number is not None:
+        rows = [(number, stamp) for stamp in stamps]
+        insert_rows(db, "INSERT OR IGNORE INTO followed_file (folder, stamp)", 2, rows)
+
+
+def forget_stamps(db: sqlite3.Connection, path: Path, stamps: Collection[bytes]) -> None:
+    """Forget states that no file has any more."""
+    number = _number(db, path)
+    db.executemany(
+        "DELETE FROM followed_file WHERE folder = ? AND stamp = ?", [(number, stamp) for stamp in stamps]
+    )
+
+
+def _number(db: sqlite3.Connection, path: Path) -> int | None:
+    row = db.execute("SELECT number FROM followed_folder WHERE path = ?", (os.fsencode(path),)).fetchone()
+    return None if row is None else int(row[0])

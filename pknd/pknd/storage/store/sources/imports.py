@@ -1,0 +1,95 @@
+"""The last imports and the new items of each, so that a whole import can be retracted."""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+from collections.abc import Collection, Iterable, Sequence
+from pathlib import Path
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
+from pknd.storage.store.rows import insert_rows
+
+KEPT = 10
+"""Imports whose items are remembered."""
+
+
+@value_class
+class LastImport:
+    """`began` in ms; `paths` are the files and folders that were imported; `items` the new items that are
+    still held, in no particular order."""
+
+    began: int
+    paths: tuple[Path, ...]
+    items: tuple[Cid, ...]
+
+
+def last_import(db: sqlite3.Connection) -> LastImport | None:
+    """The newest import that brought in new items; None before the first one."""
+    row = db.execute(
+        "SELECT number, began, paths FROM import_run"
+        " WHERE EXISTS (SELECT 1 FROM import_item WHERE run = number) ORDER BY number DESC LIMIT 1"
+    ).fetchone()
+    if row is None:
+        return None
+    items = db.execute(
+        "SELECT item FROM import_item WHERE run = ?"
+        " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)",
+        (row[0],),
+    )
+    return LastImport(row[1], _paths(row[2]), tuple(Cid(item) for (item,) in items))
+
+
+def begin_import(db: sqlite3.Connection, began: int, paths: Iterable[Path]) -> int:
+    """Note an import, whose number this returns, and forget the oldest."""
+    number = db.execute(
+        "INSERT INTO import_run (began, paths) VALUES (?, ?)", (began, _listed(paths))
+    ).lastrowid
+    if number is None:
+        raise RuntimeError("the import has no number")
+    db.execute("DELETE FROM import_run WHERE number <= ?", (number - KEPT,))
+    return number
+
+
+def note_imported(db: sqlite3.Connection, number: int, items: Sequence[Cid]) -> None:
+    """Note new items of an import, in the transaction that stores them."""
+    insert_rows(db, "INSERT OR IGNORE INTO import_item (run, item)", 2, [(number, item) for item in items])
+
+
+def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) -> None:
+    """An item was retracted: the names of its files, and of what only it was imported from, go too.
+
+    Its id stays. Else the import before would become the last one, and be taken back by a second call.
+    """
+    runs = db.execute(
+        "SELECT number, paths, EXISTS (SELECT 1 FROM import_item WHERE run = number AND item <> ?"
+        " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)) FROM import_run",
+        (item,),
+    ).fetchall()
+    for number, listed, has_items in runs:
+        kept = [path for path in _paths(listed) if has_items and path not in files]
+        if _listed(kept) != listed:
+            # The row stays: the import may still go on.
+            db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (_listed(kept), number))
+
+
+def roots_of(db: sqlite3.Connection, path: Path) -> list[Path]:
+    """The folders of the last imports in which a file lies."""
+    return [one for one in import_roots(db) if one != path and path.is_relative_to(one)]
+
+
+def import_roots(db: sqlite3.Connection) -> list[Path]:
+    """The files and folders that the last imports were given."""
+    found = [one for (paths,) in db.execute("SELECT paths FROM import_run") for one in _paths(paths)]
+    return list(dict.fromkeys(found))
+
+
+def _listed(paths: Iterable[Path]) -> str:
+    # JSON has no bytes, and a path may be no UTF-8.
+    return json.dumps([os.fsencode(path).decode("latin-1") for path in paths])
+
+
+def _paths(listed: str) -> tuple[Path, ...]:
+    return tuple(Path(os.fsdecode(path.encode("latin-1"))) for path in json.loads(listed))

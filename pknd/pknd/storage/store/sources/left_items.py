@@ -1,0 +1,42 @@
+"""Items whose file has become another item. Others keep them until the file's folder is retracted."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Sequence
+from pathlib import Path
+
+from pkn_protocol.records.ids import Cid
+from pknd.storage.store.rows import select_in
+from pknd.storage.store.settings import put_setting, remove_setting
+
+_LEFT = "left-item:"
+
+
+def note_left(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None:
+    """Note the present items of files that become other items. Call this before `source` is changed."""
+    items = [(os.fsencode(path), item) for path, item in files]
+    rows = select_in(db, "SELECT path, item FROM source WHERE path IN", [name for name, _ in items])
+    known: dict[object, object] = dict(rows)  # type: ignore[arg-type]
+    for name, item in items:
+        before = known.get(name)
+        if isinstance(before, bytes) and before != item:
+            put_setting(db, _LEFT + before.hex(), name)
+
+
+def left_below(db: sqlite3.Connection, place: Path) -> list[tuple[Cid, Path]]:
+    """List items that files at or below a path were, if no file is them now, each with its file."""
+    rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_LEFT, _LEFT + "g"))
+    left = [
+        (Cid(bytes.fromhex(key.removeprefix(_LEFT))), path)
+        for key, name in rows
+        if (path := Path(os.fsdecode(name))).is_relative_to(place)
+    ]
+    has_file = "SELECT 1 FROM source WHERE item = ? LIMIT 1"
+    return [one for one in left if db.execute(has_file, (one[0],)).fetchone() is None]
+
+
+def forget_left(db: sqlite3.Connection, item: Cid) -> None:
+    """Forget a retracted item, and with it the path of its file."""
+    remove_setting(db, _LEFT + item.hex())

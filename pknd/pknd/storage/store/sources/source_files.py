@@ -1,0 +1,230 @@
+"""Which file an own item came from: importing again writes nothing, and nothing that was taken back."""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+from collections.abc import Collection, Iterable, Sequence
+from hashlib import blake2b
+from pathlib import Path
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
+from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.sources.imports import forget_imported
+from pknd.storage.store.sources.left_items import forget_left, note_left
+
+# Marks of files whose items were retracted: settings by this and a hash, since neither the path nor the text
+# is to be found here any more.
+_RETRACTED = "retracted-source:"
+_MARK_BYTES = 16
+_COLUMNS = "path, digest, item, record, content, names"
+
+
+@value_class
+class SourceFile:
+    """A file as it was read.
+
+    `digest` is of all that it says, `content` of its content alone: empty where it has none, None where it is
+    not noted yet. `names` are aliases and titles that links may call it by.
+    """
+
+    path: Path
+    digest: bytes
+    content: bytes | None = None
+    names: tuple[str, ...] = ()
+
+
+@value_class
+class Source:
+    """A file, the item that it is and the version that came of it."""
+
+    file: SourceFile
+    item: Cid
+    record: Cid
+
+    @property
+    def path(self) -> Path:
+        return self.file.path
+
+    @property
+    def digest(self) -> bytes:
+        return self.file.digest
+
+
+def source_at(db: sqlite3.Connection, path: Path) -> Source | None:
+    found = _sources(db, "path = ?", os.fsencode(path))
+    return found[0] if found else None
+
+
+def sources_with(db: sqlite3.Connection, digest: bytes) -> list[Source]:
+    return _sources(db, "digest = ?", digest)
+
+
+def sources_with_content(db: sqlite3.Connection, content: bytes) -> list[Source]:
+    return _sources(db, "content = ?", content)
+
+
+def came_of_file(db: sqlite3.Connection, item: Cid, record: Cid) -> bool:
+    """Whether a version of an item is what one of its files was published as."""
+    found = db.execute("SELECT 1 FROM source WHERE item = ? AND record = ? LIMIT 1", (item, record))
+    return found.fetchone() is not None
+
+
+def unknown_sources(db: sqlite3.Connection, *, most: int) -> list[Source]:
+    """Sources of which no digest of the content is noted."""
+    return _sources(db, f"content IS NULL LIMIT {int(most)}")
+
+
+def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
+    """For whom a file was published; None where that version is not held."""
+    row = db.execute(
+        "SELECT coalesce(audience, 'public') FROM record WHERE id = ?", (source.record,)
+    ).fetchone()
+    return None if row is None else str(row[0])
+
+
+def shown_by(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
+    """The items with a file that link to an item, each with its audience."""
+    return [
+        (Cid(other), audience)
+        for other, audience in db.execute(
+            "SELECT record.item, coalesce(record.audience, 'public') FROM link"
+            " JOIN record ON record.rowid = link.record WHERE link.target = ? AND record.head"
+            " AND EXISTS (SELECT 1 FROM source WHERE source.item = record.item)",
+            (item,),
+        )
+    ]
+
+
+def path_of(db: sqlite3.Connection, item: Cid) -> Path | None:
+    """Where the file of an own item lies, if it came from one."""
+    row = db.execute("SELECT path FROM source WHERE item = ? ORDER BY path LIMIT 1", (item,)).fetchone()
+    return None if row is None else Path(os.fsdecode(row[0]))
+
+
+def places_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
+    """The paths of what `sources_below` gives."""
+    found = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
+    return {path for (path,) in found}
+
+
+def sources_below(db: sqlite3.Connection, folder: Path) -> list[Source]:
+    """What came from files below a folder, whether or not they are there."""
+    return _sources(db, "path >= ? AND path < ?", *_range_below(folder))
+
+
+def all_sources(db: sqlite3.Connection) -> list[Source]:
+    """All files that items came from, the last by its path first."""
+    return _sources(db, "1 ORDER BY path DESC")
+
+
+def _range_below(folder: Path) -> tuple[bytes, bytes]:
+    begin = os.path.join(os.fsencode(folder), b"")  # noqa: PTH118 - bytes, and / is as it is
+    return begin, begin[:-1] + b"0"  # what follows / in ASCII
+
+
+def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[Path]]:
+    """All files that items came from."""
+    return {
+        item: [
+            Path(os.fsdecode(path))
+            for (path,) in db.execute("SELECT path FROM source WHERE item = ? ORDER BY path", (item,))
+        ]
+        for item in items
+    }
+
+
+def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
+    """Note where items came from; whoever publishes a file again wants it again."""
+    if _was_any_retracted(db):
+        db.executemany(
+            "DELETE FROM setting WHERE key = ?",
+            [(mark,) for one in sources for mark in _marks(one.path, one.digest)],
+        )
+    note_left(db, [(one.path, one.item) for one in sources])
+    insert_rows(
+        db,
+        f"INSERT OR REPLACE INTO source ({_COLUMNS})",
+        6,
+        [
+            (
+                os.fsencode(one.path),
+                one.digest,
+                one.item,
+                one.record,
+                one.file.content,
+                _names_text(one.file.names),
+            )
+            for one in sources
+        ],
+    )
+
+
+def describe_sources(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
+    """Note by what files are known and called."""
+    db.executemany(
+        "UPDATE source SET digest = ?, content = ?, names = ? WHERE path = ?",
+        [(one.digest, one.content, _names_text(one.names), os.fsencode(one.path)) for one in files],
+    )
+
+
+def move_source(db: sqlite3.Connection, old: Path, new: Path) -> None:
+    db.execute("UPDATE OR REPLACE source SET path = ? WHERE path = ?", (os.fsencode(new), os.fsencode(old)))
+
+
+def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
+    """An own item was retracted: forget where it came from, but not that its files are not to come again."""
+    found = _sources(db, "item = ?", item)
+    for one in found:
+        db.executemany(
+            "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
+            [(mark, b"") for mark in _marks(one.path, one.digest)],
+        )
+    db.execute("DELETE FROM source WHERE item = ?", (item,))
+    forget_left(db, item)
+    forget_imported(db, item, {one.path for one in found})
+
+
+def was_retracted(db: sqlite3.Connection, path: Path, digest: bytes) -> bool:
+    """Whether what was imported from this path, or what had this digest, was retracted since."""
+    if not _was_any_retracted(db):
+        return False
+    found = db.execute("SELECT 1 FROM setting WHERE key IN (?, ?)", _marks(path, digest))
+    return found.fetchone() is not None
+
+
+def _was_any_retracted(db: sqlite3.Connection) -> bool:
+    first = "SELECT 1 FROM setting WHERE key >= ? AND key < ? LIMIT 1"
+    return db.execute(first, (_RETRACTED, _RETRACTED + "g")).fetchone() is not None
+
+
+def has_sources(db: sqlite3.Connection) -> bool:
+    """Whether any item came from a file."""
+    return db.execute("SELECT 1 FROM source LIMIT 1").fetchone() is not None
+
+
+def _sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]:
+    return [
+        Source(
+            SourceFile(Path(os.fsdecode(path)), digest, content, tuple(json.loads(names)) if names else ()),
+            Cid(item),
+            Cid(record),
+        )
+        for path, digest, item, record, content, names in db.execute(
+            f"SELECT {_COLUMNS} FROM source WHERE {where}",  # noqa: S608 - of this module
+            values,
+        )
+    ]
+
+
+def _names_text(names: Sequence[str]) -> str | None:
+    return json.dumps(names, ensure_ascii=False) if names else None
+
+
+def _marks(path: Path, digest: bytes) -> tuple[str, str]:
+    def mark(kind: bytes, data: bytes) -> str:
+        return _RETRACTED + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
+
+    return mark(b"path", os.fsencode(path)), mark(b"digest", digest)

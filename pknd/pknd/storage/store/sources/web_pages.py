@@ -1,0 +1,66 @@
+"""Readable texts of the pages behind own bookmarks. They never leave this machine."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from sqlite_utils import Database
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.bookmarks import has_page, page_words
+from pkn_protocol.search.documents import text_stems
+from pkn_protocol.text.sketch import Sketch
+from pknd.storage.store.index.doubted_authors import is_doubted
+
+_SCHEMA = (
+    "CREATE TABLE web_page (item BLOB PRIMARY KEY, text TEXT NOT NULL)",
+    """CREATE TRIGGER bookmark_went AFTER DELETE ON record WHEN old.kind = 'bookmark' BEGIN
+        DELETE FROM web_page WHERE item = old.item AND NOT EXISTS (
+            SELECT 1 FROM record WHERE item = old.item AND +kind = 'bookmark'
+        );
+    END""",
+)
+
+
+def web_pages(db: Database) -> None:
+    """Prepare the table. Earlier programs kept the words of others' pages without indexing them."""
+    for statement in _SCHEMA:
+        db.execute(statement)
+    reindex_pages(db.conn, [author for (author,) in db.execute("SELECT author FROM near")])
+
+
+def put_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
+    db.execute("INSERT OR REPLACE INTO web_page (item, text) VALUES (?, ?)", (item, text))
+
+
+def page_text(db: sqlite3.Connection, record: Record) -> str | None:
+    """Read the text of a bookmark's page, if this machine fetched it."""
+    if not has_page(record):
+        return None
+    row = db.execute("SELECT text FROM web_page WHERE item = ?", (record.item_id,)).fetchone()
+    return None if row is None else str(row[0])
+
+
+def counted_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
+    """Return the stems of a bookmark's page that count here: those of its text, or the claim of an author
+    within the horizon."""
+    if not has_page(record):
+        return None
+    if isinstance(record.body, Item) and (text := page_text(db, record)) is not None:
+        return text_stems(record.body, text)
+    is_near = db.execute("SELECT 1 FROM near WHERE author = ?", (record.author,)).fetchone() is not None
+    return page_words(record) if is_near and not is_doubted(db, record.author) else None
+
+
+def reindex_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
+    """Let the background reader index the bookmarks of authors who entered or left the horizon."""
+    for author in authors:
+        rows = db.execute(
+            "SELECT doc FROM record JOIN document ON doc = record.rowid"
+            " WHERE kind = 'bookmark' AND author = ? AND instr(block, ?)",
+            (author, b"page_sketch"),
+        ).fetchall()
+        db.executemany("DELETE FROM whole_document WHERE doc = ?", rows)
+        db.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", rows)

@@ -1,0 +1,141 @@
+"""Contents whose blocks follow their records in a bundle."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import OrderedDict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from pkn_protocol.records.car import Section
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadManifest
+from pkn_protocol.records.walk import PayloadWalk, check_length
+from pknd.network.contents.content import missing_block
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks, set_complete
+from pknd.storage.store.errors import translated
+from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.rows import select_in
+
+_MOST = 100_000
+"""Contents that may still come. Those that wait longest are given up."""
+
+
+@dataclass(slots=True)
+class _Awaited:
+    row: int
+    walk: PayloadWalk
+    is_own: bool
+
+
+class AwaitedContents:
+    """Incomplete contents, each known by the block that comes next."""
+
+    def __init__(self, env: Environment) -> None:
+        self._env = env
+        self._next: OrderedDict[Cid, list[_Awaited]] = OrderedDict()
+
+    async def expect(self, records: Sequence[Cid]) -> None:
+        """Wait for the contents of some records, as far as they are missing."""
+        for one in await self._env.store.read(partial(self._missing, records=records)):
+            self._await(one)
+        while len(self._next) > _MOST:
+            self._next.popitem(last=False)
+
+    async def take(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
+        """Store the blocks that are waited for. Return the rows whose content is complete now, and how many
+        contents by others had no room.
+
+        Raises:
+            DiskFull.
+        """
+        blocks: list[tuple[Cid, bytes, int]] = []
+        complete: list[int] = []
+        without_room = 0
+        for section in sections:
+            for one in self._next.pop(section.cid, ()):
+                if not (has_room or one.is_own):
+                    without_room += 1
+                    continue
+                if not _passed(one.walk, section.block):
+                    continue
+                blocks.append((section.cid, section.block, one.row))
+                if one.walk.wanted is None:
+                    complete.append(one.row)
+                else:
+                    self._await(one)
+        if not blocks:
+            return [], without_room
+        await asyncio.to_thread(self._write_large, blocks)
+        return await self._env.store.write(
+            partial(self._store, blocks=blocks, complete=complete)
+        ), without_room
+
+    def _await(self, one: _Awaited) -> None:
+        if one.walk.wanted is not None:
+            self._next.setdefault(one.walk.wanted.cid, []).append(one)
+
+    def _missing(self, db: sqlite3.Connection, records: Sequence[Cid]) -> list[_Awaited]:
+        found = []
+        rows = select_in(
+            db,
+            "SELECT payload.record FROM record JOIN payload ON payload.record = coalesce(record.inner,"
+            " record.rowid) WHERE NOT payload.complete AND record.id IN",
+            records,
+        )
+        for (row,) in rows:
+            held = get_row(db, int(str(row)))
+            if held is None or not isinstance(item := held.record.body, Item) or item.payload is None:
+                continue
+            try:
+                walk = PayloadWalk(item.payload)
+            except BadManifest:
+                continue
+            found.append(_Awaited(held.rowid, walk, held.record.author == self._env.keys.author))
+        return found
+
+    def _write_large(self, blocks: Sequence[tuple[Cid, bytes, int]]) -> None:
+        """Bring large blocks to the disk before the transaction, which would wait for them; blocking."""
+        files = self._env.store.files
+        try:
+            for cid, block, _ in blocks:
+                if len(block) > IN_ROW_BYTES:
+                    files.write(cid, block)
+        except OSError as error:
+            raise translated(error, self._env.store.path) from error
+
+    def _store(
+        self, db: sqlite3.Connection, blocks: Sequence[tuple[Cid, bytes, int]], complete: Sequence[int]
+    ) -> list[int]:
+        files = self._env.store.files
+        here = {row for row in {row for _, _, row in blocks} if get_row(db, row) is not None}
+        put_blocks(db, files, [one for one in blocks if one[2] in here])
+        whole = []
+        for row in complete:
+            held = get_row(db, row)
+            payload = held.record.body.payload if held and isinstance(held.record.body, Item) else None
+            # Retention may have removed a block meanwhile.
+            if payload is not None and missing_block(db, files, payload) is None:
+                set_complete(db, row)
+                whole.append(row)
+        return whole
+
+
+def _passed(walk: PayloadWalk, block: bytes) -> bool:
+    """Take a block whose digest was checked; False where its author's tree is invalid."""
+    wanted = walk.wanted
+    if wanted is None:
+        return False
+    try:
+        if wanted.level:
+            walk.chunks_below(block)
+        else:
+            check_length(wanted, len(block))
+            walk.pass_over()
+    except BadManifest:
+        return False
+    return True

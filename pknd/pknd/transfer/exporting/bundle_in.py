@@ -1,0 +1,230 @@
+"""Import of a bundle: its records take the way of those that peers send (SPEC, Bundles)."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import stat
+from collections import Counter
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from pkn_protocol.control.work import (
+    ImportedBundle,
+    ImportRequest,
+    ImportSummary,
+    Progress,
+    VerifyRequest,
+    VerifySummary,
+)
+from pkn_protocol.records.car import ArchiveReader, BadArchive, Section, is_archive
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError, decode_record
+from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
+from pkn_protocol.records.model import Device
+from pkn_protocol.records.payload import is_manifest
+from pknd.base.services import WorkService
+from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.transfer.exporting.awaited_contents import AwaitedContents
+
+_BATCH_BYTES, _BATCH_SECTIONS = 8 * 1024 * 1024, 1000
+_HEAD_BYTES = 64
+_INVALID = "no valid record"
+_SPOILED = "a block with another digest than its name says"
+_UNKNOWN_DEVICE = "signed by a device that is not known"
+_RETRACTED = "retracted"
+
+Take = Callable[[Sequence[bytes], AuthorId], Awaitable[Taken]]
+
+
+@dataclass(slots=True)
+class _Batch:
+    """Some blocks in their order. `damage` says why there are no more."""
+
+    records: list[bytes] = field(default_factory=list)
+    contents: list[Section] = field(default_factory=list)
+    spoiled: int = 0
+    damage: str | None = None
+    is_last: bool = False
+
+
+class BundleImport:
+    """`take` stores records by the rules for peers, and `arrived` is told what was new. `has_room` tells
+    whether there is room for others' contents. `completed` gets the row of each record whose content came."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        *,
+        take: Take,
+        arrived: Callable[[Taken], Awaitable[None]],
+        has_room: Callable[[], Awaitable[bool]],
+        completed: Callable[[int], None],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._take = take
+        self._arrived = arrived
+        self._has_room = has_room
+        self._completed = completed
+
+    async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
+        """Store what a file holds, with progress and the summary last. What stands before a damaged part is
+        stored."""
+        contents = AwaitedContents(self._env)
+        refused: Counter[str] = Counter()
+        packer, new, known, complete, left_out = self._env.keys.author, 0, 0, 0, 0
+        file = await asyncio.to_thread(path.open, "rb")
+        try:
+            size = (await asyncio.to_thread(path.stat)).st_size
+            reader, damage = await asyncio.to_thread(_opened, file.read)
+            sections = iter(()) if reader is None else reader.sections()
+            is_first, is_last = True, reader is None
+            while reader is not None and not is_last:
+                batch = await asyncio.to_thread(_next_batch, sections)
+                damage, is_last = batch.damage, batch.is_last
+                refused[_SPOILED] += batch.spoiled
+                if is_first:
+                    packer, is_first = _packer(batch.records, reader.roots) or packer, False
+                if batch.records:
+                    for taken, given in await self._take_all(batch.records, packer):
+                        new += len(taken.added)
+                        known += len(taken.known)
+                        _count_refused(refused, taken, given)
+                        await contents.expect([*(one.id for one in taken.added), *taken.known])
+                        await self._arrived(taken)
+                if batch.contents:
+                    rows, without_room = await contents.take(batch.contents, has_room=await self._has_room())
+                    complete += len(rows)
+                    left_out += without_room
+                    for row in rows:
+                        self._completed(row)
+                yield Progress(reader.offset, size, path.name)
+        finally:
+            await asyncio.to_thread(file.close)
+        yield ImportedBundle(
+            str(path),
+            self._people.view.name(packer)[0],
+            new,
+            known,
+            complete,
+            {reason: count for reason, count in refused.items() if count},
+            damage,
+            left_out,
+        )
+
+    async def _take_all(self, records: Sequence[bytes], packer: AuthorId) -> list[tuple[Taken, int]]:
+        """Store records; those whose author or key became known by them are given once more. Return what
+        became of them, with the number of each part."""
+        taken = await self._take(records, packer)
+        if not (taken.people_changed and taken.refused):
+            return [(taken, len(records))]
+        passed = {*taken.refused.pop(NOT_WANTED, ()), *taken.refused.pop(SEALED_FOR_OTHERS, ())}
+        again = [block for block in records if dag_cbor_cid(block) in passed]
+        return [(taken, len(records) - len(again)), (await self._take(again, packer), len(again))]
+
+
+class WorkWithBundles:
+    """The service of long works, whose imports take bundles, too."""
+
+    def __init__(self, work: WorkService, bundles: BundleImport) -> None:
+        self._work = work
+        self._bundles = bundles
+
+    async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import the bundles among some files, and then the others."""
+        found = await asyncio.to_thread(_bundles_in, request.paths)
+        done: list[ImportedBundle] = []
+        for path in found:
+            if request.dry_run:
+                done.append(ImportedBundle(path, "", 0, 0, 0, {}))
+                continue
+            async with aclosing(self._bundles.run(Path(path))) as steps:
+                async for step in steps:
+                    if isinstance(step, Progress):
+                        yield step
+                    else:
+                        done.append(step)
+        others = replace(request, paths=tuple(path for path in request.paths if path not in found))
+        if not others.paths:
+            yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
+            return
+        async with aclosing(self._work.import_paths(others)) as files:
+            async for part in files:
+                yield replace(part, bundles=tuple(done)) if isinstance(part, ImportSummary) else part
+
+    def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
+        return self._work.verify(request)
+
+
+def _bundles_in(paths: Sequence[str]) -> list[str]:
+    """Find the files that are bundles, by how they begin; blocking."""
+    found = []
+    for path in dict.fromkeys(paths):
+        try:
+            # A pipe is not waited for.
+            descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        except OSError:
+            continue
+        try:
+            if stat.S_ISREG(os.fstat(descriptor).st_mode) and is_archive(os.read(descriptor, _HEAD_BYTES)):
+                found.append(path)
+        finally:
+            os.close(descriptor)
+    return found
+
+
+def _opened(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:
+    try:
+        return ArchiveReader(read), None
+    except BadArchive as error:
+        return None, str(error)
+
+
+def _next_batch(sections: Iterator[Section]) -> _Batch:
+    """Read some blocks and check their digests; blocking."""
+    batch, size = _Batch(), 0
+    try:
+        for _ in range(_BATCH_SECTIONS):
+            section = next(sections, None)
+            if section is None:
+                batch.is_last = True
+                break
+            if not section.is_valid:
+                batch.spoiled += 1
+            elif is_record_cid(section.cid) and not is_manifest(section.block):
+                batch.records.append(section.block)
+            else:
+                batch.contents.append(section)
+            size += len(section.block)
+            if size >= _BATCH_BYTES:
+                break
+    except BadArchive as error:
+        batch.damage, batch.is_last = f"byte {error.offset:,}: {error}", True
+    return batch
+
+
+def _packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
+    """Find who claims to have packed a bundle: its first root is the record of their device."""
+    for block in records:
+        try:
+            record = decode_record(block)
+        except (RecordError, BadEncoding):
+            continue
+        if record.id in roots and isinstance(record.body, Device):
+            return record.author
+    return None
+
+
+def _count_refused(refused: Counter[str], taken: Taken, given: int) -> None:
+    for reason, ids in taken.refused.items():
+        refused[reason] += len(ids)
+    refused[_RETRACTED] += taken.retracted
+    refused[_UNKNOWN_DEVICE] += len(taken.unknown)
+    told = sum(map(len, taken.refused.values())) + taken.retracted + len(taken.unknown)
+    refused[_INVALID] += max(0, given - len(taken.added) - len(taken.known) - told)

@@ -1,0 +1,230 @@
+"""Export as a bundle: signed records and blocks for machines that never meet (SPEC, Bundles)."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+from collections.abc import AsyncGenerator, Collection, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import IO
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.exporting import BundleRequest, BundleWritten, ExportRequest
+from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.records.car import header_bytes, is_archive, section_bytes
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item, Payload
+from pkn_protocol.records.payload import BadManifest
+from pkn_protocol.records.walk import PayloadWalk
+from pknd.base.disk import sync_file, sync_path
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files import shown
+from pknd.library.items.content_reader import ContentReader
+from pknd.social.people.service import People
+from pknd.social.trust.circles import PUBLIC, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import get_block
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import get, get_row, standing_of, travelling_about
+from pknd.storage.store.social.circles import epochs_of, latest_grants
+from pknd.storage.store.social.people import device_record
+from pknd.transfer.exporting.contents import MissingContents
+from pknd.transfer.exporting.layout import Exported, chosen, described
+
+BATCH = 100
+_HEAD_BYTES = 64
+
+
+class BundleExport:
+    def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
+        self._env = env
+        self._people = people
+        self._contents = contents
+
+    async def run(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
+        """Write the file, with progress and the summary last. It is complete, or not there.
+
+        Raises:
+            DomainError: it cannot be written, or a filter names nothing.
+        """
+        path = Path(request.path)
+        await asyncio.to_thread(_check, path)
+        scopes = await self._scopes(request.to)
+        rows = await self._env.store.read(partial(self._chosen, request=request, scopes=scopes))
+        part = path.with_name(f".{path.name[:50]}.{os.getpid()}.part")
+        absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
+        try:
+            file = await asyncio.to_thread(part.open, "xb")
+            with file:
+                bundle = _Bundle(self._env, file, scopes, request.since or 0, absent.missing)
+                await asyncio.to_thread(bundle.begin)
+                for at in range(0, len(rows), BATCH):
+                    batch = rows[at : at + BATCH]
+                    items = await self._env.store.read(partial(_described, rows=batch))
+                    async for progress in absent.fetch(items):
+                        yield progress
+                    await asyncio.to_thread(bundle.add, batch)
+                    yield Progress(at + len(batch), len(rows), "items")
+                size = await asyncio.to_thread(_finish, file, part, path)
+        except OSError as error:
+            raise _refused(path, error) from error
+        finally:
+            part.unlink(missing_ok=True)
+        yield BundleWritten(request.path, len(rows), bundle.records, size, tuple(absent.missing.values()))
+
+    async def _scopes(self, to: str | None) -> list[bytes]:
+        """List the epochs whose sealed records are packed."""
+        if to in (None, PUBLIC):
+            return []
+        if to != TRUSTED:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f'a bundle cannot be for "{to}"', "use trusted or public"
+            )
+        # A device may be known only from a bundle, and have no key yet.
+        await self._people.admit_members(TRUSTED)
+        found = await self._env.store.read(lambda db: epochs_of(db, self._env.keys.author, TRUSTED))
+        return [one.key.tag for one in found]
+
+    def _chosen(self, db: sqlite3.Connection, request: BundleRequest, scopes: Collection[bytes]) -> list[int]:
+        """The rows of the items that are packed, the oldest first."""
+        wanted = ExportRequest(request.path, request.everybody, request.author, request.tags, request.kind)
+        found = []
+        for held in chosen(db, wanted, self._people.view, now=self._env.now()):
+            if held.scope and held.scope not in scopes:
+                continue
+            if request.since is None or travelling_about(
+                db, held.record.item_id, scopes=scopes, since=request.since
+            ):
+                found.append(held.rowid)
+        return found[::-1]
+
+
+class _Bundle:
+    """A bundle that is being written; all methods block."""
+
+    def __init__(
+        self,
+        env: Environment,
+        file: IO[bytes],
+        scopes: Collection[bytes],
+        since: int,
+        missing: dict[int, FileNote],
+    ) -> None:
+        self._env = env
+        self._file = file
+        self._scopes = scopes
+        self._since = since
+        self._missing = missing
+        self._authors: set[AuthorId] = set()
+        self.records = 0
+
+    def begin(self) -> None:
+        """Write the header, whose root is the device that packs, and who the user is."""
+        self._env.store.read_now(self._begin)
+
+    def _begin(self, db: sqlite3.Connection) -> None:
+        device = device_record(db, self._env.keys.device)
+        if device is None or get(db, device) is None:
+            raise LookupError("the device's own record is not in the store")
+        self._file.write(header_bytes([device]))
+        self._introduce(db, self._env.keys.author)
+        for scope in self._scopes:
+            for grant in latest_grants(db, self._env.keys.author, scope):
+                self._write(grant.id, grant.block)
+        retractions = db.execute(
+            "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
+            " ON outside.inner = opened.rowid WHERE opened.kind = 'retraction' AND opened.author = ?",
+            (self._env.keys.author,),
+        )
+        for cid, block, scope in retractions:
+            if scope in self._scopes:
+                self._write(cid, block)
+
+    def add(self, rows: Sequence[int]) -> None:
+        """Write the records about some items, and then their contents."""
+        self._env.store.read_now(partial(self._add_records, rows=rows))
+        for row in rows:
+            if row not in self._missing:
+                self._env.store.read_now(partial(self._add_content, row=row))
+
+    def _introduce(self, db: sqlite3.Connection, author: AuthorId) -> None:
+        """Write what has to be known of an author, before their first record."""
+        if author not in self._authors:
+            self._authors.add(author)
+            for record in standing_of(db, author):
+                self._write(record.id, record.block)
+
+    def _add_records(self, db: sqlite3.Connection, rows: Sequence[int]) -> None:
+        for row in rows:
+            held = get_row(db, row)
+            if held is None:
+                continue
+            for record in travelling_about(db, held.record.item_id, scopes=self._scopes, since=self._since):
+                self._introduce(db, record.author)
+                self._write(record.id, record.block)
+
+    def _write(self, cid: Cid, block: bytes) -> None:
+        self._file.write(section_bytes(cid, block))
+        self.records += 1
+
+    def _add_content(self, db: sqlite3.Connection, row: int) -> None:
+        held = get_row(db, row)
+        if held is None or not isinstance(item := held.record.body, Item) or item.payload is None:
+            return
+        if held.record.time < self._since:
+            return
+        try:
+            for cid, block in self._blocks(db, item.payload):
+                self._file.write(section_bytes(cid, block))
+        except (LookupError, BadManifest, OriginalChanged) as error:
+            self._missing[row] = FileNote(item.title, str(error))
+
+    def _blocks(self, db: sqlite3.Connection, payload: Payload) -> Iterator[tuple[Cid, bytes]]:
+        """The blocks of a content as they are stored: sealed ones stay so."""
+        walk = PayloadWalk(payload)
+        while (wanted := walk.wanted) is not None:
+            block = get_block(db, self._env.store.files, wanted.cid)
+            if block is None:
+                raise LookupError("a part of its content is missing")
+            walk.receive(block)
+            yield wanted.cid, block
+
+
+def _check(path: Path) -> None:
+    """Refuse to replace what is no bundle.
+
+    Raises:
+        DomainError: it is another file, or a folder.
+    """
+    try:
+        with path.open("rb") as file:
+            head = file.read(_HEAD_BYTES)
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        raise _refused(path, error) from error
+    if head and not is_archive(head):
+        raise DomainError(
+            ErrorCode.CONFLICT, f"{path.name} is another file, and no bundle", "choose another name"
+        )
+
+
+def _finish(file: IO[bytes], part: Path, path: Path) -> int:
+    """Bring the file to the disk, and give it its name; the number of its bytes."""
+    file.flush()
+    sync_file(file.fileno())
+    part.replace(path)
+    sync_path(path.parent)
+    return file.tell()
+
+
+def _described(db: sqlite3.Connection, rows: Sequence[int]) -> list[Exported]:
+    return [described(held) for row in rows if (held := get_row(db, row)) is not None]
+
+
+def _refused(path: Path, error: OSError) -> DomainError:
+    return DomainError(
+        ErrorCode.CONFLICT, f"{shown(path)} cannot be written: {error.strerror}", "choose another place"
+    )

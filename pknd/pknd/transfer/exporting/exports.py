@@ -1,0 +1,44 @@
+"""The service of exports."""
+
+from __future__ import annotations
+
+import asyncio
+import importlib
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
+
+from pkn_protocol.control.exporting import (
+    BundleRequest,
+    BundleWritten,
+    ExportRequest,
+    ExportSummary,
+    SiteRequest,
+)
+from pkn_protocol.control.work import Progress
+from pknd.library.items.content_reader import ContentReader
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.transfer.exporting.bundle_out import BundleExport
+from pknd.transfer.exporting.markdown import MarkdownExport
+
+
+class Exports:
+    def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
+        self._env = env
+        self._people = people
+        self._contents = contents
+
+    def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+        return MarkdownExport(self._env, self._people, self._contents).run(request)
+
+    async def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+        # Templates and their library stay out of the memory of most daemons.
+        await asyncio.to_thread(importlib.import_module, "pknd.transfer.exporting.site.export")
+        from pknd.transfer.exporting.site.export import SiteExport
+
+        async with aclosing(SiteExport(self._env, self._people.view, self._contents, request).run()) as steps:
+            async for step in steps:
+                yield step
+
+    def bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
+        return BundleExport(self._env, self._people, self._contents).run(request)

@@ -1,0 +1,194 @@
+"""Items as an Atom feed with their whole texts, for files and for readers of feeds on this machine."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import replace
+from hashlib import blake2b
+from urllib.parse import urlencode
+
+from pkn_protocol.control.feeds import FeedChoice
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.records.ids import did_key, parse_did_key
+from pkn_protocol.values import value_class
+from pknd.base.services import ItemsService, QueryService
+from pknd.formats.html.renderer import Renderer, as_written
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.news.watches import find_watch
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
+
+_FETCH_SECONDS = 10.0
+_SHOWN_IN_TEXTS = ("image/", "audio/", "video/")
+_READ_BY = {PUBLIC: {PUBLIC}, TRUSTED: {PUBLIC, TRUSTED}}
+
+Address = Callable[[ItemDetail], str]
+"""Address of an item's content."""
+
+
+def may_have(choice: FeedChoice, audience: str) -> bool:
+    """Tell whether an item for some people may be in a feed."""
+    return choice.audience == PRIVATE or audience in _READ_BY.get(choice.audience, {PUBLIC, choice.audience})
+
+
+@value_class
+class Chosen:
+    """Items of a feed, newest first. `mark` changes whenever one of them does."""
+
+    choice: FeedChoice
+    items: tuple[ItemSummary, ...]
+
+    @property
+    def mark(self) -> str:
+        return blake2b(" ".join(one.id for one in self.items).encode(), digest_size=12).hexdigest()
+
+
+class FeedWriter:
+    """Writer of feeds over the services that all faces use."""
+
+    def __init__(
+        self, env: Environment, people: CurrentView, items: ItemsService, queries: QueryService
+    ) -> None:
+        self._env = env
+        self._people = people
+        self.items = items
+        self._queries = queries
+
+    async def choose(self, choice: FeedChoice) -> Chosen:
+        """Find the items of a feed.
+
+        Raises:
+            DomainError: a filter names nothing.
+        """
+        found = await (self._listed(choice) if choice.query is None else self._asked(choice, choice.query))
+        choice = self.labelled(choice)
+        usable = [one for one in found if may_have(choice, one.audience)]
+        usable.sort(key=lambda one: (one.time, one.id), reverse=True)
+        return Chosen(choice, tuple(usable[: choice.limit]))
+
+    def labelled(self, choice: FeedChoice) -> FeedChoice:
+        """Name the audience as the summaries of items do, however it was typed."""
+        view = self._people.view
+        return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
+
+    async def atom(self, chosen: Chosen, address: Address, *, url: str | None = None) -> tuple[bytes, int]:
+        """Write a feed, and count its entries. `address`: where contents lie; `url`: where the feed does."""
+        renderer = Renderer()
+        try:
+            made = [await self._entry(one, chosen.choice, renderer, address) for one in chosen.items]
+        finally:
+            await renderer.close()
+        entries = [one for one in made if one is not None]
+        view, choice = self._people.view, chosen.choice
+        author = entries[0].author if choice.author and entries else view.name(view.me)[0]
+        about = {"tag": choice.tags, "author": choice.author or (), "q": choice.query or ()}
+        filters = urlencode(about, doseq=True)
+        words = [choice.query or "", *(f"#{tag}" for tag in choice.tags)]
+        feed = AtomFeed(
+            id=f"{did_key(view.me)}?{filters}" if filters else did_key(view.me),
+            title=": ".join(part for part in (author, " ".join(filter(None, words))) if part),
+            author=author,
+            entries=entries,
+            url=url,
+        )
+        return await asyncio.to_thread(atom_text, feed, now=self._env.now()), len(entries)
+
+    async def _listed(self, choice: FeedChoice) -> list[ItemSummary]:
+        # One list for each audience: a thousand private notes must not hide the public ones.
+        wanted = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
+        found: list[ItemSummary] = []
+        for audience in wanted:
+            page = await self.items.listed(
+                ListFilter(
+                    choice.tags,
+                    choice.author,
+                    choice.kind,
+                    choice.since,
+                    audience,
+                    mine=choice.author is None and not choice.everybody,
+                    limit=choice.limit,
+                )
+            )
+            found += page.items
+        return found
+
+    async def _asked(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
+        others = choice.everybody or choice.author is not None
+        saved = await self._env.store.read(lambda db: find_watch(db, query))
+        if saved is not None:
+            choice = replace(
+                choice,
+                author=choice.author or (None if saved.author is None else did_key(saved.author)),
+                kind=choice.kind or (None if saved.kind is None else Kind(saved.kind)),
+                since=choice.since or saved.since,
+            )
+        request = QueryRequest(
+            query if saved is None else saved.query,
+            choice.tags if saved is None else tuple(dict.fromkeys((*saved.tags, *choice.tags))),
+            choice.author,
+            choice.kind,
+            choice.since,
+            limit=MOST_HITS,
+            scope=Scope.LOCAL,
+            each=True,
+        )
+        found: list[ItemSummary] = []
+        async for update in self._queries.query(request):
+            found = list(update.result.hits)
+        return [one for one in found if others or one.trust is Trust.SELF]
+
+    async def _entry(
+        self, one: ItemSummary, choice: FeedChoice, renderer: Renderer, address: Address
+    ) -> AtomEntry | None:
+        item = await self.items.show(one.id, fetch=True, timeout_s=_FETCH_SECONDS)
+        if item.backlinks and (item.media_type or "").startswith("image/"):
+            # It is shown in the texts that it belongs to.
+            return None
+        is_medium = item.size > 0 and item.text is None and not (item.media_type or "").startswith("text/")
+        return AtomEntry(
+            id=f"pkn:{item.item}",
+            title=item.title,
+            updated=item.time,
+            published=item.dated if item.dated is not None else item.time,
+            # The name that the user gave a person is not for the readers of a feed.
+            author=self._people.view.names.get(parse_did_key(item.author), item.author),
+            uri=item.author,
+            url=item.url,
+            summary="" if item.text else item.excerpt,
+            html=await self._html(item, choice, renderer, address),
+            lang=item.lang,
+            tags=item.tags,
+            media=[AtomMedia(address(item), item.media_type or "", item.size)] if is_medium else (),
+        )
+
+    async def _html(self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, address: Address) -> str:
+        if not item.text:
+            return ""
+        if item.media_type == "text/markdown":
+            page = await renderer.markdown(item.text, item.title)
+        else:
+            page = item.text if item.media_type == "text/html" else as_written(item.text)
+        shown = {}
+        for linked in item.linked:
+            if (linked.media_type or "").startswith(_SHOWN_IN_TEXTS):
+                medium = await self.items.show(linked.id, fetch=False, timeout_s=_FETCH_SECONDS)
+                if may_have(choice, medium.audience):
+                    shown[f"/items/{linked.id}"] = address(medium)
+        # Templates and their libraries take memory, and most daemons write no feed.
+        from pknd.formats.html.texts import cleaned
+        from pknd.library.items.links import Links
+
+        links = Links(item.linked)
+
+        def find(href: str) -> str | None:
+            # Other texts are entries of their own, or not for the readers of this feed.
+            return shown.get(links.find(href) or "")
+
+        return str(await asyncio.to_thread(cleaned, page, find, content=""))

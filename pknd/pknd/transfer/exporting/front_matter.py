@@ -1,0 +1,70 @@
+"""Front matter of exported texts, in the fields that an import reads."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import re
+from collections.abc import Sequence
+
+import yaml
+
+from pknd.formats.capture.export_notes import NotedFields
+from pknd.formats.capture.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
+
+_PLAIN = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
+"""Texts that are the same without quotes in YAML."""
+_NOT_TEXTS = frozenset("y n yes no on off true false null".split())  # noqa: SIM905
+_DAY_MS = 86_400_000
+
+
+def front_matter(
+    item: str,
+    fields: NotedFields,
+    *,
+    author: str | None = None,
+    aliases: Sequence[str] = (),
+    links: Sequence[str] = (),
+) -> str:
+    """Write the fields of an item. `author` is the name of another person, `links` are paths of files that
+    the text itself does not name."""
+    lines = ["---", f"title: {_text(fields.title)}"]
+    if fields.tags:
+        lines.append(f"tags: {_list(fields.tags)}")
+    if aliases:
+        lines.append(f"aliases: {_list(aliases)}")
+    if author is not None:
+        lines.append(f"author: {_text(author)}")
+    if fields.date is not None:
+        lines.append(f"date: {date_text(fields.date)}")
+    if fields.lang is not None:
+        lines.append(f"lang: {_text(fields.lang)}")
+    if fields.url is not None:
+        lines.append(f"url: {_text(fields.url)}")
+    if links:
+        lines.append(f"{LINKS_FIELD}: {_list(links)}")
+    lines += [
+        f"kind: {fields.kind}",
+        f"audience: {_text(fields.audience)}",
+        f"{ID_FIELD}: {ID_SCHEME}{item}",
+        "---\n",
+    ]
+    return "\n".join(lines)
+
+
+def date_text(moment: int) -> str:
+    """Write a moment (ms since 1970) in UTC; a midnight is a day."""
+    when = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=moment)
+    return when.date().isoformat() if moment % _DAY_MS == 0 else when.isoformat(timespec="seconds") + "Z"
+
+
+def _list(texts: Sequence[str]) -> str:
+    return f"[{', '.join(map(_text, texts))}]"
+
+
+def _text(text: str) -> str:
+    if _PLAIN.fullmatch(text) and text.lower() not in _NOT_TEXTS:
+        return text
+    if text.isprintable():
+        return json.dumps(text, ensure_ascii=False)
+    return str(yaml.safe_dump(text, default_style='"', allow_unicode=True, width=1 << 30)).removesuffix("\n")

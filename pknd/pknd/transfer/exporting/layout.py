@@ -1,0 +1,201 @@
+"""Choice of the items to export, and of a path for each."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from mimetypes import guess_extension
+from pathlib import Path, PurePosixPath
+
+from pkn_protocol.control.exporting import ExportRequest
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pknd.formats.capture.media import text_type
+from pknd.formats.capture.tags import clean_tags
+from pknd.library.authoring.link_targets import widest
+from pknd.library.authoring.names import Names
+from pknd.social.people.references import find_person
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Filter, Held, listed, versions
+from pknd.storage.store.sources.imports import import_roots
+from pknd.storage.store.sources.source_files import Source, all_sources
+from pknd.transfer.exporting.file_names import FreePaths, is_numbered, portable_name, portable_path
+from pknd.transfer.exporting.relative_links import Target
+
+MARKDOWN = "text/markdown"
+_PAGE = 1000
+
+
+@dataclass(slots=True)
+class Exported:
+    """An item and its `path` in the export. `size` is that of its content, None where it has none. `source`
+    is the own file that it came from."""
+
+    row: int
+    item: Cid
+    author: AuthorId
+    time: int
+    title: str
+    name: str | None
+    media_type: str = MARKDOWN
+    size: int | None = None
+    path: str = ""
+    source: Path | None = None
+    aliases: tuple[str, ...] = ()
+
+    @property
+    def is_markdown(self) -> bool:
+        return self.media_type == MARKDOWN
+
+
+def chosen(
+    db: sqlite3.Connection, request: ExportRequest, view: PeopleView, *, now: int, audience: str | None = None
+) -> Iterator[Held]:
+    """Yield the items that a request means, newest first.
+
+    Raises:
+        DomainError: there is no such person, or a tag is none.
+    """
+    author = None if request.everybody else view.me
+    if request.author is not None:
+        author = find_person(db, view, request.author)
+    wanted = Filter(clean_tags(request.tags), author, request.kind, request.since, audience, now)
+    before: tuple[int, int] | None = None
+    while page := listed(db, wanted, limit=_PAGE, before=before):
+        yield from page
+        before = (page[-1].record.time, page[-1].rowid)
+
+
+class Layout:
+    """The items of an export by their ids, each with its path. `others` are paths of items that only the last
+    export chose."""
+
+    def __init__(self, others: Sequence[str]) -> None:
+        self.items: dict[Cid, Exported] = {}
+        self.others = others
+        self._names = Names(("",))
+        self._numbers: list[Cid] = []
+
+    def add(self, one: Exported) -> None:
+        self.items[one.item] = one
+        self._names.call(self._names.add(f"/{one.path}"), [one.title, *one.aliases])
+        self._numbers.append(one.item)
+
+    def meant(self, href: str, path: str) -> Cid | None:
+        """Find the item that a link in the file at `path` means."""
+        number = self._names.find(href, f"/{path}")
+        return None if number is None else self._numbers[number]
+
+    def targets(self, one: Exported, item: Item) -> list[Target]:
+        """The exported items that another one links to, and itself, which its record does not name."""
+        linked = dict.fromkeys((*item.links, one.item))
+        return [_target(one, self.items[cid]) for cid in linked if cid in self.items]
+
+
+def lay_out(
+    db: sqlite3.Connection, items: Iterator[Held], view: PeopleView, earlier: Mapping[Cid, str]
+) -> Layout:
+    """Give each item a path. An own item that came from a file lies as in its folder; others are called by
+    their title, those of other people in a folder with the person's name.
+
+    `earlier` has the paths of the last export: they stay, unless the item is called otherwise now.
+    """
+    sources = {source.item: source for source in all_sources(db)}
+    roots = widest(import_roots(db))
+    free, found, wanted = FreePaths(), [], {}
+    for held in items:
+        one = described(held, sources.get(held.record.item_id))
+        # Of two current versions the newest comes first.
+        if one.item not in wanted:
+            found.append(one)
+            wanted[one.item] = _wanted(one, roots, view)
+    others = [path for cid, path in earlier.items() if cid not in wanted and _is_here(db, cid)]
+    for path in others:
+        free.take(path)
+    # The oldest first, so that a newcomer gets the number.
+    found.sort(key=lambda one: (one.time, one.item))
+    moved = []
+    for one in found:
+        before = earlier.get(one.item)
+        if before is not None and free.is_free(before) and _may_stay(before, wanted[one.item], one.source):
+            one.path = free.take(before)
+        else:
+            moved.append(one)
+    for one in moved:
+        one.path = free.take(wanted[one.item])
+    layout = Layout(others)
+    for one in found:
+        layout.add(one)
+    return layout
+
+
+def _is_here(db: sqlite3.Connection, item: Cid) -> bool:
+    return any(version.head for version in versions(db, item))
+
+
+def described(held: Held, source: Source | None = None) -> Exported:
+    """Describe an item, without a path yet."""
+    record, item = held.record, held.record.body
+    if not isinstance(item, Item):
+        raise TypeError(f"a {record.kind} is not an item")
+    found = Exported(held.rowid, record.item_id, record.author, record.time, item.title, item.name)
+    if item.payload is not None:
+        found.media_type, found.size = item.payload.type, item.payload.size
+    if source is None:
+        return found
+    aliases = tuple(name for name in source.file.names if name != item.title and not name.startswith("id:"))
+    return replace(found, source=source.path, aliases=aliases)
+
+
+def _wanted(one: Exported, roots: tuple[Path, ...], view: PeopleView) -> str:
+    name = _file_name(one)
+    if one.source is not None:
+        root = next((root for root in roots if one.source.is_relative_to(root)), one.source.parent)
+        folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
+        return portable_path([*folders, name])
+    if one.author != view.me:
+        return f"{portable_name(view.name(one.author)[0])}/{name}"
+    return name
+
+
+def _file_name(one: Exported) -> str:
+    name = one.name if one.source is None else _decoded(one.source.name)
+    if one.is_markdown:
+        if name is not None and text_type(name) == MARKDOWN:
+            return portable_name(name)
+        return portable_name(one.title, ".md")
+    return portable_name(name) if name else portable_name(one.title, guess_extension(one.media_type) or "")
+
+
+def _may_stay(path: str, wanted: str, source: Path | None) -> bool:
+    """Whether the path of the last export is still one for the item."""
+    if is_numbered(path, wanted):
+        return True
+    # Which folder is the top one depends on the last imports.
+    if source is None:
+        return False
+    parts = PurePosixPath(path).parts
+    return parts == tuple(portable_name(_decoded(part)) for part in source.parts)[-len(parts) :]
+
+
+def _target(one: Exported, other: Exported) -> Target:
+    is_as_before = (
+        one.source is not None
+        and other.source is not None
+        and os.path.relpath(other.source, one.source.parent)
+        == os.path.relpath(other.path, os.path.dirname(one.path) or ".")  # noqa: PTH120 - no real path
+    )
+    place = other.source if other.source is not None and one.source is not None else None
+    called = str(place) if place is not None else f"/{other.name or other.title}"
+    return Target(other.item, other.title, other.path, (called, other.title, *other.aliases), is_as_before)
+
+
+def place_of(one: Exported) -> str:
+    """Where an item's text was when its links were written."""
+    return "/text.md" if one.source is None else str(one.source)
+
+
+def _decoded(name: str) -> str:
+    return os.fsencode(name).decode("utf-8", "replace")

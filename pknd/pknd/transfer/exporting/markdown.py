@@ -1,0 +1,158 @@
+"""Export as a folder of Markdown files with attachments, which an import reads back."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Sequence
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.exporting import ExportRequest, ExportSummary
+from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
+from pknd.formats.capture.export_notes import NotedFields
+from pknd.formats.capture.front_matter import REMARKS_MARK
+from pknd.library.authoring.bookmarks import is_feed_entry
+from pknd.library.items.content_reader import ContentReader
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.sources.web_pages import page_text
+from pknd.transfer.exporting.contents import MissingContents, pieces
+from pknd.transfer.exporting.folder import ExportFolder, filling
+from pknd.transfer.exporting.front_matter import front_matter
+from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out, place_of
+from pknd.transfer.exporting.relative_links import with_relative_links
+from pknd.transfer.exporting.remarks import page_section, remarks_text
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
+
+BATCH = 100
+_TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
+"""An import leaves larger texts in their place, with their front matter. They are exported as they are."""
+
+
+class MarkdownExport:
+    def __init__(self, env: Environment, people: CurrentView, contents: ContentReader) -> None:
+        self._env = env
+        self._people = people
+        self._contents = contents
+
+    async def run(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+        """Write the chosen items, with progress and the summary last.
+
+        Raises:
+            DomainError: the folder cannot be written, or a filter names nothing.
+        """
+        store, view = self._env.store, self._people.view
+        folder = await asyncio.to_thread(ExportFolder, Path(request.path))
+        if folder.generated(SEARCH_INDEX):
+            problem = f"{request.path} holds a site, whose visitors would get your private items"
+            raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
+        layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder))
+        items = list(layout.items.values())
+        absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
+        async with filling(folder):
+            for at in range(0, len(items), BATCH):
+                batch = items[at : at + BATCH]
+                async for progress in absent.fetch(batch):
+                    yield progress
+                await asyncio.to_thread(self._write, batch, layout, folder, absent.missing, view)
+                yield Progress(at + len(batch), len(items), batch[-1].path)
+        yield folder.summary(len(items), absent.missing.values())
+
+    def _lay_out(
+        self, request: ExportRequest, view: PeopleView, folder: ExportFolder, db: sqlite3.Connection
+    ) -> Layout:
+        # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
+        kept = (
+            held
+            for held in chosen(db, request, view, now=self._env.now())
+            if held.record.expires is None or not is_feed_entry(db, held)
+        )
+        layout = lay_out(db, kept, view, folder.earlier)
+        for path in layout.others:
+            folder.keep(path)
+        return layout
+
+    def _write(
+        self,
+        batch: Sequence[Exported],
+        layout: Layout,
+        folder: ExportFolder,
+        missing: dict[int, FileNote],
+        view: PeopleView,
+    ) -> None:
+        for one in batch:
+            if one.row in missing:
+                folder.keep(one.path)
+                continue
+            try:
+                self._write_one(one, layout, folder, view)
+            except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
+                missing[one.row] = FileNote(one.title, str(error))
+                folder.keep(one.path)
+
+    def _write_one(self, one: Exported, layout: Layout, folder: ExportFolder, view: PeopleView) -> None:
+        store = self._env.store
+        held = store.read_now(lambda db: get_row(db, one.row))
+        if held is None or not isinstance(item := held.record.body, Item):
+            raise LookupError("it was retracted meanwhile")
+        if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
+            data = store.read_now(partial(self._text, one=one, held=held, layout=layout, view=view))
+            folder.write(one.path, one.item, data, time=one.time)
+        elif item.payload is not None and not folder.has(
+            one.path, one.item, size=item.payload.size, time=one.time
+        ):
+            content = pieces(store, item.payload)
+            folder.write(one.path, one.item, content, time=one.time, fields=_fields(held, item, view))
+
+    def _text(
+        self, db: sqlite3.Connection, one: Exported, held: Held, layout: Layout, view: PeopleView
+    ) -> bytes:
+        """The text of an item with its fields, and with what was said about it."""
+        item = held.record.body
+        if not isinstance(item, Item):
+            raise LookupError("it is not an item")
+        data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
+        targets = layout.targets(one, item)
+        text, others = with_relative_links(
+            data.decode("utf-8", "replace"),
+            one.path,
+            targets,
+            place=place_of(one),
+            leads_to=partial(layout.meant, path=one.path),
+        )
+        fields = front_matter(
+            cid_text(one.item),
+            _fields(held, item, view),
+            author=None if one.author == view.me else view.name(one.author)[0],
+            aliases=one.aliases,
+            links=others,
+        )
+        remarks = remarks_text(db, one.item, view, now=self._env.now())
+        if (page := page_text(db, held.record)) is not None:
+            remarks = (remarks or REMARKS_MARK) + page_section(page)
+        if not remarks and REMARKS_MARK in text:
+            remarks = REMARKS_MARK
+        return (fields + text + remarks).encode("utf-8", "replace")
+
+
+def _fields(held: Held, item: Item, view: PeopleView) -> NotedFields:
+    """The fields of an item. Others' items for some people are private here: an import of the export must
+    not give them to the user's own circle."""
+    record = held.record
+    audience = audience_label(view, record.audience or PUBLIC)
+    if record.author != view.me and audience != PUBLIC:
+        audience = PRIVATE
+    date = record.time if record.dated is None else record.dated
+    return NotedFields(item.title, record.kind, audience, item.tags, item.lang, date, item.url)

@@ -1,0 +1,132 @@
+"""The user's items as feeds: exported to files, and served on this machine under secret addresses."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from base64 import urlsafe_b64encode
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from urllib.parse import quote
+
+from pkn_protocol.control.codec import from_json, to_json
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.feeds import (
+    ExportedFeed,
+    ExportFeedRequest,
+    FeedChoice,
+    ServedFeed,
+    ServedFeeds,
+)
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.work import Progress
+from pknd.base.errors import DomainError
+from pknd.base.services import PayloadContent
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.served_feeds import (
+    StoredServedFeed,
+    serve_feed,
+    served_feed_with,
+    served_feeds,
+    stop_serving,
+)
+from pknd.transfer.exporting.feed_writer import FeedWriter, may_have
+from pknd.transfer.exporting.feeds import FeedExport
+
+_SECRET_BYTES = 24
+_CONTENT_SECONDS = 30.0
+
+
+class OwnFeeds:
+    """`site` starts the server of the page, and returns its address."""
+
+    def __init__(self, env: Environment, writer: FeedWriter, site: Callable[[], Awaitable[str]]) -> None:
+        self._env = env
+        self._writer = writer
+        self._site = site
+
+    def export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
+        return FeedExport(self._writer).run(request)
+
+    async def serve(self, choice: FeedChoice) -> ServedFeed:
+        """Serve a feed from now on, also after a restart."""
+        # A filter that names nothing is refused now, and not when a reader asks.
+        await self._writer.choose(choice)
+        secret = urlsafe_b64encode(self._env.random_bytes(_SECRET_BYTES)).decode()
+        text, now = json.dumps(to_json(choice, defaults=False), sort_keys=True), self._env.now()
+        stored = await self._env.store.write(lambda db: serve_feed(db, secret, text, now=now))
+        return _shape(stored, await self._site())
+
+    async def served(self) -> ServedFeeds:
+        """List the feeds that are served."""
+        found = await self._env.store.read(served_feeds)
+        site = await self._site() if found else ""
+        return ServedFeeds(tuple(_shape(one, site) for one in found))
+
+    async def stop(self, number: int) -> ServedFeed:
+        """Stop serving a feed. Its address never works again.
+
+        Raises:
+            DomainError: there is no such feed.
+        """
+        found = next((one for one in (await self.served()).feeds if one.number == number), None)
+        if found is None:
+            raise DomainError(ErrorCode.BAD_REFERENCE, f"no feed with the number {number} is served")
+        await self._env.store.write(lambda db: stop_serving(db, number))
+        return found
+
+    async def read(self, secret: str, known: str | None) -> tuple[str, bytes | None]:
+        """Return the mark of a served feed, and its text unless the reader knows that mark.
+
+        Raises:
+            DomainError: no feed has this secret.
+        """
+        choice, site = await self._choice(secret), await self._site()
+        chosen = await self._writer.choose(choice)
+        if chosen.mark == known:
+            return chosen.mark, None
+
+        def address(item: ItemDetail) -> str:
+            return f"{site}{_path(secret)}/{item.id}/{quote(item.name or 'content', safe='')}"
+
+        url = f"{site}{_path(secret)}/feed.xml"
+        text, _ = await self._writer.atom(chosen, address, url=url)
+        return chosen.mark, text
+
+    async def content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent:
+        """Read the content of an item that a served feed may have.
+
+        Raises:
+            DomainError: no feed has this secret, or the item is not for its readers.
+        """
+        choice = await self._choice(secret)
+        found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)
+        # A short reference could be guessed, and would open items that are not in this feed.
+        if item not in (found.id, found.item) or not may_have(self._writer.labelled(choice), found.audience):
+            raise _unknown()
+        return await self._writer.items.payload(found.id, timeout_s=_CONTENT_SECONDS, first=first, last=last)
+
+    async def _choice(self, secret: str) -> FeedChoice:
+        def work(db: sqlite3.Connection) -> StoredServedFeed | None:
+            return served_feed_with(db, secret)
+
+        found = await self._env.store.read(work)
+        if found is None:
+            raise _unknown()
+        return from_json(FeedChoice, json.loads(found.choice))
+
+
+def _path(secret: str) -> str:
+    return f"/feeds/{secret}"
+
+
+def _shape(stored: StoredServedFeed, site: str) -> ServedFeed:
+    return ServedFeed(
+        stored.number,
+        f"{site}{_path(stored.secret)}/feed.xml",
+        from_json(FeedChoice, json.loads(stored.choice)),
+        stored.made,
+    )
+
+
+def _unknown() -> DomainError:
+    return DomainError(ErrorCode.NO_SUCH_ITEM, "there is no such feed", "the address may have been revoked")

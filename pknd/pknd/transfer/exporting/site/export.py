@@ -1,0 +1,207 @@
+"""Export of public items as a static site."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator
+from functools import partial
+from pathlib import Path
+from urllib.parse import quote
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.exporting import ExportSummary, SiteRequest
+from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.records.ids import Cid, cid_text, did_key
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.base.errors import DomainError
+from pknd.formats.capture.excerpts import excerpt_of
+from pknd.formats.capture.html import visible_text
+from pknd.formats.html.renderer import Renderer, as_written
+from pknd.formats.html.texts import WEB, cleaned
+from pknd.library.authoring.link_targets import named_item
+from pknd.library.authoring.names import Names
+from pknd.library.items.content_reader import ContentReader
+from pknd.network.contents.content import SHOWN_TEXT_BYTES
+from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.sources.source_files import all_sources
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
+from pknd.transfer.exporting.contents import MissingContents, pieces
+from pknd.transfer.exporting.folder import ExportFolder, filling
+from pknd.transfer.exporting.layout import Exported, chosen, described, place_of
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
+from pknd.transfer.exporting.site.pages import Attachment, Entry, Pages
+
+FEED = "feed.xml"
+FEED_ENTRIES = 50
+_RENDER_SECONDS = 30.0
+"""Longer than for the browser's page: here a text that was not rendered stays so."""
+
+
+class SiteExport:
+    """One export. It replaces all that the last one wrote, so an item that is not chosen leaves the site."""
+
+    def __init__(
+        self, env: Environment, view: PeopleView, contents: ContentReader, request: SiteRequest
+    ) -> None:
+        self._env = env
+        self._view = view
+        self._request = request
+        self._base = f"{request.base.rstrip('/')}/" if request.base else ""
+        self._title = request.title or view.names.get(view.me) or "Notes"
+        self._absent = MissingContents(env, contents, timeout_s=request.timeout_ms / 1000)
+        self._items: dict[Cid, tuple[Exported, Item]] = {}
+        self._entries: dict[Cid, Entry] = {}
+        """Newest first."""
+        self._backlinks: dict[Cid, list[Entry]] = {}
+        self._feed: list[AtomEntry] = []
+
+    async def run(self) -> AsyncGenerator[Progress | ExportSummary, None]:
+        """Write the site, with progress and the summary last.
+
+        Raises:
+            DomainError: the folder cannot be used, or a filter names nothing.
+        """
+        if self._base and not self._base.startswith(("http://", "https://")):
+            problem = f'"{self._request.base}" is not a web address'
+            raise DomainError(ErrorCode.BAD_REQUEST, problem, "write it as https://example.org/notes/")
+        folder = await asyncio.to_thread(_site_folder, self._request.path)
+        pages = await asyncio.to_thread(self._env.store.read_now, partial(self._choose, folder))
+        async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
+            yield progress
+        renderer = Renderer(seconds=_RENDER_SECONDS)
+        async with filling(folder):
+            if not folder.generated(SEARCH_INDEX):
+                # It marks the folder as a site, also after an interruption.
+                await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
+            try:
+                for done, (cid, entry) in enumerate(self._entries.items(), 1):
+                    html = await self._content(cid, folder, renderer)
+                    await asyncio.to_thread(self._write_page, cid, html, folder, pages)
+                    yield Progress(done, len(self._entries), entry.title)
+            finally:
+                await renderer.close()
+            await asyncio.to_thread(self._write_lists, folder, pages)
+        yield folder.summary(len(self._entries), self._absent.missing.values())
+
+    def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> Pages:
+        sources = {source.item: source for source in all_sources(db)}
+        dates = {}
+        for held in chosen(db, self._request, self._view, now=self._env.now(), audience=PUBLIC):
+            record = held.record
+            # Of two current versions the newest comes first.
+            if isinstance(record.body, Item) and record.item_id not in dates:
+                self._items[record.item_id] = described(held, sources.get(record.item_id)), record.body
+                dates[record.item_id] = record.time if record.dated is None else record.dated
+        give_paths((one for one, _ in self._items.values()), folder.earlier)
+        for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
+            one, item = self._items[cid]
+            self._entries[cid] = entry = self._entry(one, item, dates[cid])
+            for linked in item.links:
+                self._backlinks.setdefault(linked, []).append(entry)
+        return Pages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
+
+    def _entry(self, one: Exported, item: Item, date: int) -> Entry:
+        file = None
+        if one.size is not None and (one.size > SHOWN_TEXT_BYTES or not one.media_type.startswith("text/")):
+            path = file_path(one, own=one.author == self._view.me)
+            file = Attachment(path, one.name or one.title, one.media_type, one.size)
+        # The name that a person chose. The user's own name for them is private.
+        author = self._view.names.get(one.author, "")
+        url = item.url if item.url and WEB.match(item.url) else None
+        return Entry(one.path, one.title, author, date, item.excerpt, item.tags, item.lang, url, file)
+
+    def _is_listed(self, cid: Cid) -> bool:
+        """A picture that a text shows is no entry of lists."""
+        return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
+
+    async def _content(self, cid: Cid, folder: ExportFolder, renderer: Renderer) -> str:
+        """Write an item's file, or return its text as HTML that is not clean yet."""
+        (one, item), entry = self._items[cid], self._entries[cid]
+        if item.payload is None:
+            return ""
+        content = pieces(self._env.store, item.payload)
+        try:
+            if (file := entry.file) is not None:
+                if not await asyncio.to_thread(folder.has, file.path, cid, size=file.size, time=one.time):
+                    await asyncio.to_thread(folder.write, file.path, cid, content, time=one.time)
+                return ""
+            text = (await asyncio.to_thread(b"".join, content)).decode("utf-8", "replace")
+        except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
+            self._absent.missing.setdefault(one.row, FileNote(one.title, str(error)))
+            entry.file = None
+            return ""
+        if one.is_markdown:
+            return await renderer.markdown(text, one.title)
+        return text if one.media_type == "text/html" else as_written(text)
+
+    def _write_page(self, cid: Cid, html: str, folder: ExportFolder, pages: Pages) -> None:
+        (one, item), entry = self._items[cid], self._entries[cid]
+        text = self._linked(cid, html, "../")
+        seen = visible_text(text)
+        entry.words = " ".join(dict.fromkeys(seen.lower().split()))
+        if html and one.is_markdown and item.page_sketch is None:
+            # The record's excerpt is Markdown source, unless it is of a bookmark's page.
+            entry.excerpt = excerpt_of(seen, entry.title)
+        page = pages.item(entry, text, self._backlinks.get(cid, ()))
+        folder.write(entry.path, cid, page, time=self._env.now())
+        if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
+            file = entry.file
+            self._feed.append(
+                AtomEntry(
+                    id=f"pkn:{cid_text(cid)}",
+                    title=entry.title,
+                    updated=one.time,
+                    published=entry.date,
+                    author=entry.author,
+                    uri=did_key(one.author),
+                    url=self._base + quote(entry.path),
+                    summary="" if html else entry.excerpt,
+                    html=str(self._linked(cid, html, self._base)),
+                    lang=entry.lang,
+                    tags=entry.tags,
+                    media=[AtomMedia(self._base + quote(file.path), file.media_type, file.size)]
+                    if file
+                    else (),
+                )
+            )
+
+    def _linked(self, cid: Cid, html: str, top: str) -> str:
+        """Clean a text. Its links lead to the site below `top`; those to other items become plain words."""
+        one, item = self._items[cid]
+        targets = [self._items[linked][0] for linked in item.links if linked in self._items]
+        names = Names()
+        for target in targets:
+            place = str(target.source) if one.source and target.source else f"/{target.name or target.title}"
+            names.call(names.add(place), [target.title, *target.aliases])
+
+        def find(href: str) -> str | None:
+            meant = named_item(href)
+            if meant is None and (number := names.find(href, place_of(one))) is not None:
+                meant = targets[number].item
+            if meant is None or (entry := self._entries.get(meant)) is None:
+                return None
+            is_picture = entry.file is not None and entry.file.media_type.startswith("image/")
+            return top + quote(entry.file.path if entry.file and is_picture else entry.path)
+
+        return cleaned(html, find, content="")
+
+    def _write_lists(self, folder: ExportFolder, pages: Pages) -> None:
+        view, base, now = self._view, self._base, self._env.now()
+        author = view.names.get(view.me, "")
+        feed = AtomFeed(base or did_key(view.me), self._title, author, self._feed, base and base + FEED, base)
+        folder.write(FEED, None, atom_text(feed, now=now), time=now)
+        for path, content in pages.others():
+            folder.write(path, None, content, time=now)
+
+
+def _site_folder(path: str) -> ExportFolder:
+    folder = ExportFolder(Path(path))
+    if folder.earlier and not folder.generated(SEARCH_INDEX):
+        problem = f"{path} holds an export as Markdown, which may have private items"
+        raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
+    return folder

@@ -1,0 +1,96 @@
+"""The files of a static site, made from its entries."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from importlib.resources import files
+
+from jinja2 import Environment, PackageLoader, StrictUndefined
+
+from pkn_protocol.values import value_class
+from pknd.base.sizes import format_size
+from pknd.transfer.exporting.atom import timestamp
+from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
+
+PER_PAGE = 100
+
+
+@value_class
+class Attachment:
+    """Content that is a file of its own; a browser saves it under `name`."""
+
+    path: str
+    name: str
+    media_type: str
+    size: int
+
+
+@dataclass(slots=True)
+class Entry:
+    """An item as the site shows it. `date` in ms since 1970; `words` are the different ones of its text."""
+
+    path: str
+    title: str
+    author: str
+    date: int
+    excerpt: str
+    tags: Sequence[str]
+    lang: str | None
+    url: str | None
+    file: Attachment | None
+    words: str = ""
+
+
+class Pages:
+    """Templates for one site. Links are relative, so it works below any address and from the disk."""
+
+    def __init__(self, title: str, entries: Sequence[Entry]) -> None:
+        self._entries = entries
+        self._by_tag: dict[str, list[Entry]] = {}
+        for entry in entries:
+            for tag in entry.tags:
+                self._by_tag.setdefault(tag, []).append(entry)
+        slugs = Slugs()
+        self._tags = {tag: f"tags/{slugs.take(tag)}" for tag in sorted(self._by_tag)}
+        self._templates = Environment(
+            loader=PackageLoader(__package__),
+            autoescape=True,
+            undefined=StrictUndefined,
+            trim_blocks=True,
+            auto_reload=False,
+        )
+        self._templates.globals.update(site=title, tags=self._tags)
+        self._templates.filters.update(day=_day, size=format_size)
+
+    def item(self, entry: Entry, text: str, backlinks: Sequence[Entry]) -> bytes:
+        return self._page("item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks)
+
+    def others(self) -> Iterator[tuple[str, bytes]]:
+        """Make the lists, the search and the style, each with its path."""
+        yield from self._lists("index", "", self._entries)
+        for tag, stem in self._tags.items():
+            yield from self._lists(stem, f"#{tag}", self._by_tag[tag])
+        yield "tags/index.html", self._page("tags", "tags/", title="Tags", by_tag=self._by_tag)
+        yield "search.html", self._page("search", "", title="Search")
+        # A script, since a page on the disk may not fetch a file of JSON.
+        rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]
+        yield SEARCH_INDEX, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
+        for name in ("search.js", "style.css"):
+            yield name, (files(__package__) / "static" / name).read_bytes()
+
+    def _lists(self, stem: str, title: str, entries: Sequence[Entry]) -> Iterator[tuple[str, bytes]]:
+        parts = [entries[at : at + PER_PAGE] for at in range(0, len(entries) or 1, PER_PAGE)]
+        paths = ["", f"{stem}.html", *(f"{stem}.{number}.html" for number in range(2, len(parts) + 1)), ""]
+        for at, part in enumerate(parts):
+            newer, path, older = paths[at : at + 3]
+            yield path, self._page("list", path, title=title, entries=part, newer=newer, older=older)
+
+    def _page(self, template: str, path: str, **values: object) -> bytes:
+        text = self._templates.get_template(f"{template}.html").render(top="../" * path.count("/"), **values)
+        return text.encode("utf-8", "replace")
+
+
+def _day(time: int) -> str:
+    return timestamp(time).partition("T")[0]

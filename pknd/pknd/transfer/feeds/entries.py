@@ -1,0 +1,240 @@
+"""Entries of feeds as private items: which are new, which have changed, and how long they stay."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from hashlib import blake2b
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.values import value_class
+from pknd.base.sizes import rounded_size
+from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.tags import BadTag, clean_tag
+from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
+from pknd.library.authoring.publisher import Draft, Made
+from pknd.library.authoring.successors import replaced_by_next
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.circles import PRIVATE
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.sources.feeds import (
+    StoredEnclosure,
+    StoredEntry,
+    StoredFeed,
+    entries_at,
+    entries_of,
+    note_listed,
+    put_enclosures,
+    put_entries,
+)
+
+_DIGEST_BYTES = 16
+_LEAST_BETWEEN_MS = 6 * 3600 * 1000
+"""Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
+_RENEWED_AT = 8
+"""An entry that the feed still lists is kept on when this part of its time is left."""
+_KINDS = {"audio": "Recording", "video": "Film", "image": "Picture"}
+_TITLE_CHARS = 80
+
+
+@value_class
+class PlannedEntry:
+    """An item to write for an entry, and what to remember of it once it has an id."""
+
+    draft: Draft
+    entry: StoredEntry
+    enclosures: tuple[Enclosure, ...]
+
+
+@value_class
+class Plan:
+    """`known` are entries that another feed has brought already; `listed` all that the feed has now."""
+
+    write: tuple[PlannedEntry, ...] = ()
+    known: tuple[StoredEntry, ...] = ()
+    listed: frozenset[bytes] = frozenset()
+
+    @property
+    def new(self) -> int:
+        """How many entries are new."""
+        return sum(one.draft.item is None for one in self.write)
+
+
+def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, keep: int) -> Plan:
+    """Decide what to write for the entries of a feed, oldest first. `keep`: ms until an entry is deleted."""
+    before = entries_of(db, feed.number)
+    elsewhere = entries_at(db, [_digest(one.url) for one in facts.entries if one.url])
+    write: list[PlannedEntry] = []
+    known: list[StoredEntry] = []
+    listed: set[bytes] = set()
+    uses = Counter(one.url for one in facts.entries)
+    for one in reversed(facts.entries):
+        # Many podcasts give their home page as the address of each episode.
+        is_own_address = bool(one.url) and uses[one.url] == 1 and one.url != facts.site
+        name = (
+            one.id if is_own_address or one.id != one.url else next((part.url for part in one.enclosures), "")
+        )
+        guid = _digest(name or f"{one.title}\n{one.time}\n{one.text}")
+        if guid in listed:
+            continue
+        listed.add(guid)
+        address, digest = _digest(one.url) if is_own_address else None, _digest(repr((one, feed.tags)))
+        last, same = before.get(guid), elsewhere.get(address or b"")
+        if last is None and same is not None and same.feed != feed.number:
+            known.append(
+                StoredEntry(feed.number, guid, address, digest, same.item, same.record, now, same.expires)
+            )
+            continue
+        stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
+        if last is None:
+            draft = Draft(captured_entry(one, feed, facts), PRIVATE, expires=stored.expires)
+        elif _is_worth_a_version(last, digest, now=now, keep=keep) and _is_untouched(db, last):
+            author = versions(db, last.item)[0].record.author
+            draft = Draft(
+                captured_entry(one, feed, facts),
+                PRIVATE,
+                item=last.item,
+                replaces=replaced_by_next(db, last.item, author),
+                expires=None if last.expires is None else stored.expires,
+            )
+        else:
+            continue
+        write.append(PlannedEntry(draft, stored, one.enclosures))
+    return Plan(tuple(write), tuple(known), frozenset(listed))
+
+
+def remember(
+    plan: Plan, made: Sequence[Made], feed: int, *, now: int
+) -> Callable[[sqlite3.Connection], None]:
+    """Note what was written, in the transaction that writes it."""
+
+    def work(db: sqlite3.Connection) -> None:
+        put_entries(db, [*plan.known, *_written(plan.write, made)])
+        note_listed(db, feed, plan.listed, now=now)
+        for one, record in zip(plan.write, made, strict=True):
+            put_enclosures(
+                db,
+                record.record.item_id,
+                [StoredEnclosure(part.url, part.media_type, part.size) for part in one.enclosures],
+            )
+
+    return work
+
+
+def _written(planned: Sequence[PlannedEntry], made: Sequence[Made]) -> Iterator[StoredEntry]:
+    for one, record in zip(planned, made, strict=True):
+        entry = one.entry
+        yield StoredEntry(
+            entry.feed,
+            entry.guid,
+            entry.address,
+            entry.digest,
+            record.record.item_id,
+            record.record.id,
+            entry.written,
+            one.draft.expires,
+        )
+
+
+def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, keep: int) -> bool:
+    """Tell whether an entry that a feed still lists is about to expire."""
+    entries = entries_of(db, feed).values()
+    return any(one.listed and _expires_soon(one, now, keep) and _is_untouched(db, one) for one in entries)
+
+
+def _expires_soon(entry: StoredEntry, now: int, keep: int) -> bool:
+    return entry.expires is not None and entry.expires - now < keep // _RENEWED_AT
+
+
+def _is_worth_a_version(last: StoredEntry, digest: bytes, *, now: int, keep: int) -> bool:
+    if _expires_soon(last, now, keep):
+        return True
+    return last.digest != digest and now - last.written >= _LEAST_BETWEEN_MS
+
+
+def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
+    """Whether the current version is the feed's: neither retracted nor edited by the user."""
+    return [one.record.id for one in versions(db, last.item) if one.head] == [last.record]
+
+
+def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Captured:
+    """Capture an entry as a bookmark with its text, its author and where its recordings are."""
+    source = feed.title or facts.title
+    by = ", ".join(_plain(part) for part in (entry.author, source) if part)
+    enclosures = "\n".join(f"- [{_described(one)}]({one.url})" for one in entry.enclosures)
+    text = "\n\n".join(part for part in (f"*{by}*" if by else "", entry.text, enclosures) if part)
+    data = text.encode("utf-8", "replace")
+    first = first_line(entry.text, strip="#*_>") or entry.url or "Untitled"
+    return Captured(
+        kind=ItemKind.BOOKMARK,
+        title=entry.title or (first if len(first) <= _TITLE_CHARS else f"{first[: _TITLE_CHARS - 1]}…"),
+        media_type="text/markdown",
+        text=text,
+        excerpt=entry.text or enclosures,
+        data=data,
+        size=len(data),
+        tags=tuple(_clean_tags((*feed.tags, *entry.tags)))[: limits.TAGS],
+        dated=entry.time,
+        url=entry.url if entry.url and len(entry.url.encode()) <= limits.URL_BYTES else None,
+    )
+
+
+def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Draft | None:
+    """Make the next version of an entry, which does not expire; None where its text is not here."""
+    held = next((one for one in versions(db, entry.item) if one.head), None)
+    if held is None or not isinstance(item := held.record.body, Item) or held.record.expires is None:
+        return None
+    with suppress(LookupError, ValueError):
+        return Draft(
+            _captured_again(db, files, held, item),
+            PRIVATE,
+            item=entry.item,
+            replaces=replaced_by_next(db, entry.item, held.record.author),
+            links=item.links,
+        )
+    return None
+
+
+def _captured_again(db: sqlite3.Connection, files: BlockFiles, held: Held, item: Item) -> Captured:
+    data = b"" if item.payload is None else read_whole(db, files, item.payload)
+    return Captured(
+        kind=ItemKind(held.record.kind),
+        title=item.title,
+        media_type="text/markdown",
+        text=data.decode("utf-8", "replace"),
+        excerpt=item.excerpt,
+        data=data or None,
+        size=len(data),
+        tags=item.tags,
+        lang=item.lang,
+        dated=held.record.dated,
+        url=item.url,
+    )
+
+
+def _described(one: Enclosure) -> str:
+    kind = _KINDS.get(one.media_type.partition("/")[0], "File")
+    return f"{kind}, {rounded_size(one.size)}" if one.size else kind
+
+
+def _plain(text: str) -> str:
+    return text.translate({ord(char): f"\\{char}" for char in "\\`*_[]<"})
+
+
+def _clean_tags(tags: Sequence[str]) -> Iterator[str]:
+    found = set()
+    for tag in tags:
+        with suppress(BadTag):
+            clean = clean_tag(tag)
+            if clean.casefold() not in found:
+                found.add(clean.casefold())
+                yield clean
+
+
+def _digest(text: str) -> bytes:
+    return blake2b(text.encode("utf-8", "replace"), digest_size=_DIGEST_BYTES).digest()

@@ -1,0 +1,35 @@
+"""List of feeds as an OPML file, which other readers of feeds import."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from xml.sax.saxutils import quoteattr
+
+from pknd.storage.store.sources.feeds import StoredFeed
+
+
+def opml_of(feeds: Iterable[StoredFeed]) -> str:
+    """Write the feeds; their tags are categories."""
+    lines = [
+        '<?xml version="1.0" encoding="UTF-8"?>',
+        '<opml version="2.0">',
+        "<head><title>Feeds</title></head>",
+        "<body>",
+    ]
+    for feed in feeds:
+        fields = {
+            "type": "rss",
+            "text": feed.title or feed.url,
+            "title": feed.title or feed.url,
+            "xmlUrl": feed.url,
+            "htmlUrl": feed.site,
+            "category": ",".join(feed.tags),
+        }
+        stated = " ".join(f"{name}={_quoted(value)}" for name, value in fields.items() if value)
+        lines.append(f"<outline {stated}/>")
+    return "\n".join([*lines, "</body>", "</opml>", ""])
+
+
+def _quoted(text: str) -> str:
+    """Quote a value without the control characters that XML cannot have."""
+    return quoteattr("".join(char for char in text if char.isprintable() or char == " "))

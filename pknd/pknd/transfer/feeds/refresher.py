@@ -1,0 +1,271 @@
+"""Looks at feeds: one request at a time to a host, and no sooner than its server allows."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.places import Place, place_of_host
+from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators, web_address
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.media.feed_facts import FeedFacts
+from pknd.formats.media.feed_reader import FeedReader
+from pknd.library.authoring.publisher import Made, Publisher
+from pknd.social.trust.circles import PRIVATE
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.feeds import (
+    StoredEntry,
+    StoredFeed,
+    all_feeds,
+    feed_at,
+    feed_numbered,
+    forget_lost_enclosures,
+    marked_entries,
+    put_entries,
+    put_feed,
+)
+from pknd.transfer.feeds.entries import Plan, kept_on, needs_renewal, plan_entries, remember
+from pknd.transfer.feeds.schedule import after_failure, after_success, is_due
+
+LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
+"""A daily podcast lists thousands of episodes."""
+_HOSTS_AT_ONCE = 4
+_LOOK_AGAIN_SECONDS = 60.0
+_KEPT_AT_ONCE = 100
+
+
+@value_class
+class Looked:
+    """A feed after a look. `problem` None: all went well. `paused_until`: as its server asked."""
+
+    feed: StoredFeed
+    new: int = 0
+    changed: int = 0
+    problem: str | None = None
+    paused_until: int = 0
+
+
+class NoFeed(DomainError):
+    """An address with neither a feed nor a page that names one."""
+
+
+class Refresher:
+    """`online` tells whether this machine has a network; `chance` is from 0 to 1."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        publisher: Publisher,
+        client: HttpClient,
+        reader: FeedReader,
+        *,
+        online: Callable[[], bool],
+        chance: Callable[[], float],
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._publisher = publisher
+        self._client = client
+        self._reader = reader
+        self._online = online
+        self._chance = chance
+        self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._wake = asyncio.Event()
+
+    @property
+    def every(self) -> int:
+        """Milliseconds between two looks at a feed that has no time of its own."""
+        return round(self._config.config.feed_hours * 3_600_000)
+
+    @property
+    def _keep_ms(self) -> int:
+        return round(self._config.config.feed_days * 86_400_000)
+
+    def look_for_work(self) -> None:
+        """Look at the schedule again."""
+        self._wake.set()
+
+    async def run(self) -> None:
+        """Look at each feed when it is due, as long as the daemon runs."""
+        while True:
+            self._wake.clear()
+            await self._keep_marked()
+            now = self._env.now()
+            due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
+            if due:
+                await self.look_at(due)
+            try:
+                async with asyncio.timeout(_LOOK_AGAIN_SECONDS):
+                    await self._wake.wait()
+            except TimeoutError:
+                pass
+
+    async def look_at(
+        self, feeds: Sequence[StoredFeed], told: Callable[[Looked], None] = lambda looked: None
+    ) -> list[Looked]:
+        """Look at several feeds. `told` hears of each one as it is done."""
+        is_online = await asyncio.to_thread(self._online)
+        reachable = [feed for feed in feeds if is_online or _is_here(feed.url)]
+        some = asyncio.Semaphore(_HOSTS_AT_ONCE)
+        found: list[Looked] = []
+
+        async def look(same_host: Sequence[StoredFeed]) -> None:
+            for feed in same_host:
+                async with some:
+                    looked = await self._look(feed)
+                found.append(looked)
+                told(looked)
+
+        by_host: defaultdict[str, list[StoredFeed]] = defaultdict(list)
+        for feed in reachable:
+            by_host[_host(feed.url)].append(feed)
+        async with asyncio.TaskGroup() as tasks:
+            for same_host in by_host.values():
+                tasks.create_task(look(same_host))
+        return found
+
+    async def find(self, address: str) -> tuple[StoredFeed, FeedFacts]:
+        """Fetch the feed at an address, or the first one that the page there names.
+
+        Raises:
+            DomainError: there is none.
+        """
+        url = address
+        answer, facts = await self._first_look(url, Place.THIS_MACHINE)
+        if facts is not None and not facts.is_feed and facts.feeds:
+            url = facts.feeds[0]
+            answer, facts = await self._first_look(url, answer.place)
+        if facts is None or not facts.is_feed:
+            raise NoFeed(
+                ErrorCode.NOT_CAPTURED,
+                f"there is no feed at {address}",
+                "look on the site for a link called RSS, Atom or feed, and add that address",
+            )
+        # The target of a temporary redirect may work only for minutes.
+        return _with_marks(StoredFeed(0, answer.moved_to or url), answer), facts
+
+    async def _first_look(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+        web_address(url)
+        async with self._hosts[_host(url)]:
+            return await self._fetched(StoredFeed(0, url), found_in)
+
+    async def take(self, feed: StoredFeed, facts: FeedFacts) -> Plan:
+        """Write the entries of a feed that are new or have changed."""
+        now, keep = self._env.now(), self._keep_ms
+        plan = await self._env.store.read(lambda db: plan_entries(db, feed, facts, now=now, keep=keep))
+        epoch = await self._publisher.epoch(PRIVATE)
+        drafts = [one.draft for one in plan.write]
+        made = await asyncio.to_thread(self._publisher.make_all, drafts, {PRIVATE: epoch})
+        await self._publisher.write(made, along=remember(plan, made, feed.number, now=now))
+        return plan
+
+    async def _look(self, feed: StoredFeed) -> Looked:
+        async with self._hosts[_host(feed.url)]:
+            # It may have been looked at, or removed, while it waited for its turn.
+            now_stored = await self._env.store.read(lambda db: feed_numbered(db, feed.number))
+            if now_stored is None or now_stored.looked != feed.looked:
+                return Looked(now_stored or feed)
+            if now_stored.not_before > self._env.now():
+                return Looked(now_stored, problem="its server asked for a pause")
+            looked = await self._looked(now_stored)
+            await self._env.store.write(lambda db: _note_look(db, looked))
+        return looked
+
+    async def _looked(self, feed: StoredFeed) -> Looked:
+        now, keep = self._env.now(), self._keep_ms
+        if await self._env.store.read(lambda db: needs_renewal(db, feed.number, now=now, keep=keep)):
+            # "Not modified" would let the entries of a quiet feed expire.
+            feed = replace(feed, etag=None, modified=None)
+        try:
+            answer, facts = await self._fetched(feed, Place.THIS_MACHINE)
+            if facts is None and answer.data is not None:
+                raise NoFeed(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
+            if facts is not None and not facts.is_feed:
+                raise NoFeed(ErrorCode.NOT_CAPTURED, "there is a page now where the feed was")
+            plan = Plan() if facts is None else await self.take(feed, facts)
+        except DomainError as error:
+            return self._failed(feed, error)
+        after = after_success(feed, now=self._env.now(), every=self.every, chance=self._chance())
+        if (moved := answer.moved_to) is not None and not await self._env.store.read(
+            lambda db: feed_at(db, moved)
+        ):
+            log.event("feeds.moved", feed=feed.number, url=moved)
+            after = replace(after, url=moved)
+        if facts is not None:
+            after = replace(after, title=after.title or facts.title, site=facts.site or after.site)
+            after = _with_marks(after, answer)
+        return Looked(after, plan.new, len(plan.write) - plan.new)
+
+    def _failed(self, feed: StoredFeed, error: DomainError) -> Looked:
+        status, retry_after = None, None
+        if isinstance(error, FetchError):
+            status, retry_after = error.status, error.retry_after
+        problem = "the site has ended this feed" if status == 410 else error.message
+        log.event("feeds.failed", LogLevel.INFO, feed=feed.number, error=problem)
+        after = after_failure(
+            feed, problem, now=self._env.now(), every=self.every, status=status, retry_after=retry_after
+        )
+        return Looked(
+            after, problem=problem, paused_until=self._env.now() + retry_after * 1000 if retry_after else 0
+        )
+
+    async def _fetched(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+        """Fetch a feed; without facts where it has not changed, or cannot be read."""
+        answer = await self._client.fetch(
+            feed.url, limits=LIMITS, validators=Validators(feed.etag, feed.modified), found_in=found_in
+        )
+        if answer.data is None:
+            return answer, None
+        read = await asyncio.to_thread(
+            self._reader.feed, answer.data, answer.address, answer.media_type, answer.charset
+        )
+        return answer, read
+
+    async def _keep_marked(self) -> None:
+        """Keep entries for good that the user has tagged, rated, commented on or shared."""
+        store, me = self._env.store, self._env.keys.author
+        marked = await store.read(lambda db: marked_entries(db, me, most=_KEPT_AT_ONCE))
+        for entry in marked:
+            await self._keep(entry)
+
+    async def _keep(self, entry: StoredEntry) -> None:
+        store = self._env.store
+        draft = await store.read(lambda db: kept_on(db, store.files, entry))
+        made: list[Made] = []
+        if draft is not None:
+            epoch = await self._publisher.epoch(PRIVATE)
+            made = await asyncio.to_thread(self._publisher.make_all, [draft], {PRIVATE: epoch})
+        record = made[0].record.id if made else entry.record
+        kept = replace(entry, record=record, expires=None)
+        await self._publisher.write(made, along=lambda db: put_entries(db, [kept]))
+
+
+def _note_look(db: sqlite3.Connection, looked: Looked) -> None:
+    put_feed(db, looked.feed)
+    forget_lost_enclosures(db)
+    for other in all_feeds(db) if looked.paused_until else ():
+        if _host(other.url) == _host(looked.feed.url) and other.not_before < looked.paused_until:
+            put_feed(db, replace(other, not_before=looked.paused_until))
+
+
+def _with_marks(feed: StoredFeed, answer: Answer) -> StoredFeed:
+    return replace(feed, etag=answer.validators.etag, modified=answer.validators.last_modified)
+
+
+def _host(url: str) -> str:
+    return (urlsplit(url).hostname or "").lower()
+
+
+def _is_here(url: str) -> bool:
+    return place_of_host(_host(url)) is Place.THIS_MACHINE

@@ -1,0 +1,271 @@
+"""One followed folder: notice changes, wait until they rest, and import them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.folders import AWAY, SCANNED, STARTING, WATCHED
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.threads import from_any_thread
+from pknd.formats.capture.files import shown
+from pknd.formats.capture.folder import FoundFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
+from pknd.storage.store.sources.source_files import source_at
+from pknd.transfer.folders.attachments import shown_by_waiting
+from pknd.transfer.folders.events import FolderEvents
+from pknd.transfer.folders.missing import Missing, find_missing
+from pknd.transfer.folders.own_thread import in_own_thread
+from pknd.transfer.folders.resting import Resting, Sighting
+from pknd.transfer.folders.scan import Scan, is_still, scan, sightings
+from pknd.transfer.folders.volumes import silent_volume
+from pknd.transfer.importing.file_selection import Chosen
+from pknd.transfer.importing.import_files import Importer
+
+WATCHED_SECONDS = 600.0
+"""Between two scans of a watched folder: an event may get lost."""
+SCANNED_SECONDS = 30.0
+"""Between two scans of a folder without events."""
+AWAY_SECONDS = 2.0
+RETRY_SECONDS = 600.0
+"""After this time a failed file is tried again; before, only if it changes."""
+IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
+"""Most of the time that scans take while nothing changes, and while files change all the time."""
+_MOST_NOTES = 200
+_TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
+
+
+class Follower:
+    """Follower of one folder. `run` works until it is cancelled; the other attributes are for reports."""
+
+    def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
+        self.folder = folder
+        self.state, self.note = STARTING, ""
+        self.missing = Missing()
+        self.others: list[FoundFile] = []
+        self.notes: dict[str, str] = {}
+        self._env = env
+        self._importer = importer
+        self._resting = Resting(folder.rest)
+        self._failed: dict[str, tuple[bytes, float, str]] = {}
+        self._known: set[bytes] = set()
+        self._events: FolderEvents | None = None
+        self._folders: frozenset[str] = frozenset()
+        self._wake = asyncio.Event()
+        self._tell: Callable[[], None] = self._wake.set
+        self._scan = Scan()
+        self._scanned = 0.0
+        self._noticed: float | None = None
+        """Time of the first event since the last scan."""
+        self._is_dirty = True
+
+    @property
+    def waiting(self) -> int:
+        """The number of changed files that are not out yet."""
+        return len(self._resting)
+
+    @property
+    def failed(self) -> list[FailedFile]:
+        """Files that could not be imported."""
+        return [FailedFile(shown(Path(path)), error) for path, (_, _, error) in self._failed.items()]
+
+    async def run(self) -> None:
+        """Follow the folder."""
+        self._tell = from_any_thread(self._wake.set)
+        self._known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
+        self._is_dirty = True
+        try:
+            while True:
+                await self._turn()
+                with suppress(TimeoutError):
+                    # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.
+                    async with asyncio.timeout(self._next() - self._env.monotonic()):
+                        await self._wake.wait()
+                    self._is_dirty = True
+                    self._noticed = self._noticed or self._env.monotonic()
+                self._wake.clear()
+        finally:
+            self._watch(frozenset())
+
+    async def _turn(self) -> None:
+        """Scan the folder if it is time, and publish what has rested. If not, look at the waiting files."""
+        now = self._env.monotonic()
+        if now >= self._next():
+            # Even a file that has rested is judged again: somebody may have added a key to it.
+            await self._look(now)
+            if rested := self._resting.rested(now):
+                await self._publish(rested, now)
+        elif self._is_dirty:
+            self._resting.see(await in_own_thread(partial(sightings, self._resting.files)), now)
+
+    def _next(self) -> float:
+        """Decide when to scan the folder."""
+        times = [self._scanned + self._pause()]
+        if self._is_dirty:
+            times.append(self._scanned + self._scan.seconds / BUSY_SHARE)
+        if self._noticed is not None:
+            times.append(self._noticed + max(self.folder.rest, self._scan.seconds))
+        if self._resting.next is not None:
+            times.append(self._resting.next)
+        return min(times)
+
+    def _pause(self) -> float:
+        if self.state == AWAY:
+            return AWAY_SECONDS
+        least = WATCHED_SECONDS if self.state == WATCHED else SCANNED_SECONDS
+        return max(least, self._scan.seconds / IDLE_SHARE)
+
+    async def _look(self, now: float) -> None:
+        self._is_dirty = False
+        noticed, self._noticed = self._noticed if self.state == WATCHED else None, None
+        found = await in_own_thread(partial(scan, self.folder, self._known))
+        self._scanned = self._env.monotonic()
+        if found is None:
+            self._go_away()
+            return
+        self._scan, self.others = found, found.others
+        waiting = self._resting.files
+        changed = {path: waiting.get(path) for path in found.changed if self._is_wanted(path, now)}
+        fresh = any(path not in self._resting for path in changed)
+        seen = await in_own_thread(partial(sightings, changed))
+        self._resting.see(seen, self._env.monotonic(), noticed)
+        self.missing = await in_own_thread(
+            partial(find_missing, self._env, self.folder, found, list(changed), self.missing, fresh=fresh)
+        )
+        for path in self.notes.keys() - found.stamps.keys():
+            del self.notes[path]
+        for path in self._failed.keys() - found.changed.keys():
+            del self._failed[path]
+        await self._forget_stale(found)
+        # The rest would only take memory until the next scan.
+        found.stamps = {path: found.stamps[path] for path in found.changed}
+        if frozenset(found.folders) != self._folders or self._events is None or self._events.is_broken:
+            await in_own_thread(partial(self._watch, frozenset(found.folders)))
+
+    def _is_wanted(self, path: str, now: float) -> bool:
+        """Tell whether to import a file; one that failed waits for a change or some time."""
+        failed = self._failed.get(path)
+        return failed is None or failed[0] != self._scan.stamps.get(path) or failed[1] <= now
+
+    async def _publish(self, rested: Mapping[str, Sighting], now: float) -> None:
+        """Import files that have rested, each as one version."""
+        paths = await self._ready(rested, now)
+        if not paths:
+            return
+        stamps = {path: self._scan.stamps[path] for path in paths}
+        left: set[str] = set()
+
+        def postponed() -> set[str]:
+            changed = [path for path in paths if not is_still(Path(path), stamps[path])]
+            left.update(changed, shown_by_waiting(paths, changed))
+            return left
+
+        chosen = Chosen(
+            [self._scan.changed[path] for path in paths if rested[path].size],
+            self.folder.usual,
+            keeps=True,
+            renamed=self.missing.renamed,
+            postponed=postponed,
+        )
+        await self._note_empty([path for path in paths if not rested[path].size])
+        failed: dict[str, str] = {}
+        if chosen.found:
+            request = ImportRequest((str(self.folder.path),), self.folder.audience)
+            try:
+                summary = await self._import(request, chosen)
+            except DomainError as error:
+                log.event("folder.not_imported", LogLevel.WARNING, path=self.folder.path, error=error)
+                failed = dict.fromkeys((shown(Path(path)) for path in paths), error.line())
+            else:
+                failed = {one.path: one.error for one in summary.failed}
+                self._note(summary)
+        handled = await in_own_thread(
+            lambda: [path for path in paths if path not in left and is_still(Path(path), stamps[path])]
+        )
+        for path in handled:
+            self._resting.take(path)
+            if (error_text := failed.get(shown(Path(path)))) is not None:
+                self._failed[path] = stamps[path], now + RETRY_SECONDS, error_text
+                continue
+            self._failed.pop(path, None)
+            self._known.add(stamps[path])
+        done = [stamps[path] for path in handled if path not in self._failed]
+        await self._env.store.write(partial(note_stamps, path=self.folder.path, stamps=done))
+        self._is_dirty = True
+
+    async def _ready(self, rested: Mapping[str, Sighting], now: float) -> list[str]:
+        """Select the files that can go out now. An attachment waits for a note that may show it."""
+        waiting = [path for path in self._resting.files if path not in rested]
+        held = await in_own_thread(partial(shown_by_waiting, rested, waiting))
+        for path in held:
+            self._resting.hold(path, now + self.folder.rest)
+        return [path for path in rested if path not in held and path in self._scan.changed]
+
+    async def _import(self, request: ImportRequest, chosen: Chosen) -> ImportSummary:
+        async with aclosing(self._importer.run(request, chosen)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    return step
+        raise RuntimeError("the import had no summary")
+
+    async def _note_empty(self, paths: Sequence[str]) -> None:
+        """Tell of published files that are empty now: a volume or a program may have failed."""
+        for path in paths:
+            if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
+                self.notes[shown(Path(path))] = "it is empty now, and its item stays as it was"
+
+    def _note(self, summary: ImportSummary) -> None:
+        """Keep what there is to say about single files."""
+        for one in (*summary.notes, *summary.skipped):
+            self.notes.pop(one.path, None)
+            self.notes[one.path] = one.note
+        while len(self.notes) > _MOST_NOTES:
+            del self.notes[next(iter(self.notes))]
+
+    async def _forget_stale(self, found: Scan) -> None:
+        """Forget earlier states of files. A backup or a second renaming brings one back as a change."""
+        stale = self._known - set(found.stamps.values())
+        if stale:
+            self._known -= stale
+            await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
+
+    def _go_away(self) -> None:
+        if self.state != AWAY:
+            log.event("folder.away", path=self.folder.path)
+        self.state, self.note = (
+            AWAY,
+            "the folder is missing or empty; its items stay",
+        )
+        self._resting.see({}, 0.0)
+        self._watch(frozenset())
+
+    def _watch(self, folders: frozenset[str]) -> None:
+        """Watch these folders in place of the ones before; blocking."""
+        if self._events is not None:
+            self._events.close()
+        self._events, self._folders = None, folders
+        if not folders:
+            return
+        kind = silent_volume(self.folder.path)
+        try:
+            self._events = FolderEvents(folders, str(self.folder.path), self._tell)
+        except FileNotFoundError:
+            # It was removed after the scan.
+            self._tell()
+        except Exception as error:
+            reason = _TOO_MANY if isinstance(error, OSError) else f"the system watches no folders: {error}"
+            if self.state != SCANNED:
+                log.event("folder.not_watched", LogLevel.WARNING, path=self.folder.path, error=str(error))
+            self.state, self.note = SCANNED, reason
+        else:
+            self.state = WATCHED if kind is None else SCANNED
+            self.note = "" if kind is None else f"a {kind} volume does not tell of all changes"
+            # Something may have changed before the watch began.
+            self._tell()

@@ -1,0 +1,115 @@
+"""One look at a followed folder: which files are new or changed, and which are left out."""
+
+from __future__ import annotations
+
+import os
+import stat
+import time
+from collections.abc import Mapping
+from collections.abc import Set as AbstractSet
+from dataclasses import dataclass, field
+from hashlib import blake2b
+from pathlib import Path
+
+from pknd.formats.capture.folder import FoundFile, walk
+from pknd.storage.store.sources.folders import FollowedFolder
+from pknd.transfer.folders.resting import Sighting
+
+_STAMP_BYTES = 12
+_READ_BYTES = 1024 * 1024
+"""Of a larger file the size and time are compared, not the content."""
+_DATALESS = 0x40000000
+"""SF_DATALESS of macOS: the content is in the cloud, and reading it would fetch it."""
+
+
+@dataclass(slots=True)
+class Scan:
+    """Files of a folder at one time.
+
+    `stamps` has the state of each file by its path, and `folders` those that the files lie in. An import
+    takes the `changed` files, whose state is not known yet. `others` are left out, or cannot be imported.
+    """
+
+    known: AbstractSet[bytes] = frozenset()
+    stamps: dict[str, bytes] = field(default_factory=dict)
+    folders: set[str] = field(default_factory=set)
+    changed: dict[str, FoundFile] = field(default_factory=dict)
+    others: list[FoundFile] = field(default_factory=list)
+    seconds: float = 0.0
+
+    def enter(self, folder: str) -> None:
+        self.folders.add(folder)
+
+    def is_known(self, entry: os.DirEntry[str]) -> bool:
+        """Note the state of a file, and tell whether it is known. A file without its data is left alone."""
+        try:
+            about = entry.stat(follow_symlinks=False)
+        except OSError:
+            return False
+        stamp = self.stamps[entry.path] = _stamp(entry.path, about)
+        return stamp in self.known or bool(getattr(about, "st_flags", 0) & _DATALESS)
+
+
+def scan(folder: FollowedFolder, known: AbstractSet[bytes]) -> Scan | None:
+    """Scan a folder; None while it is away. Blocking, for ever if a network drive hangs."""
+    began = time.perf_counter()
+    if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
+        return None
+    found = Scan(known)
+    for one in walk([folder.path], known=found):
+        if one.problem is None and one.ignored is None:
+            found.changed[str(one.path)] = one
+        else:
+            found.others.append(one)
+    if str(folder.path) not in found.folders or (known and not found.stamps):
+        # It cannot be read, or is the empty mount point of a drive.
+        return None
+    found.seconds = time.perf_counter() - began
+    return found
+
+
+def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
+    """Describe files as they are now; without those that are missing. Blocking.
+
+    `paths` has each file's last sighting: unless its state has changed, the content is not read again.
+    """
+    found: dict[str, Sighting] = {}
+    for path, before in paths.items():
+        try:
+            about = os.lstat(path)
+            if not stat.S_ISREG(about.st_mode):
+                continue
+            stamp = _stamp(path, about)
+            if before is not None and before.stamp == stamp:
+                found[path] = before
+            else:
+                age = max(time.time() - about.st_ctime, 0.0)
+                found[path] = Sighting(stamp, _content(path, about), about.st_size, age)
+        except OSError:
+            continue
+    return found
+
+
+def is_still(path: Path, stamp: bytes) -> bool:
+    """Tell whether a file is in the same state as before."""
+    try:
+        return _stamp(str(path), os.lstat(path)) == stamp
+    except OSError:
+        return False
+
+
+def _stamp(path: str, about: os.stat_result) -> bytes:
+    """Hash a file's path and state. Mode and owner belong to it, since they can make a file readable."""
+    state = f"{about.st_size} {about.st_mtime_ns} {about.st_mode} {about.st_uid} {path}"
+    return blake2b(os.fsencode(state), digest_size=_STAMP_BYTES).digest()
+
+
+def _content(path: str, about: os.stat_result) -> bytes:
+    if about.st_size > _READ_BYTES:
+        return _stamp(path, about)
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOFOLLOW)
+    except OSError:
+        return b""
+    with os.fdopen(descriptor, "rb") as file:
+        return blake2b(file.read(_READ_BYTES), digest_size=_STAMP_BYTES).digest()

@@ -1,0 +1,181 @@
+"""Followed folders of the control API."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import aclosing, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control import folders as shapes
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.folders import (
+    DEFAULT_REST_S,
+    MOST_FOLDERS,
+    MOST_REST_S,
+    FollowedFolders,
+    FollowRequest,
+)
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.places import canonical
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.folders import (
+    FollowedFolder,
+    follow_folder,
+    followed_folders,
+    unfollow_folder,
+)
+from pknd.storage.store.sources.source_files import places_below
+from pknd.transfer.folders.follower import Follower
+from pknd.transfer.folders.own_thread import in_own_thread
+from pknd.transfer.folders.scan import scan
+from pknd.transfer.importing.file_selection import Chosen, ignored_files
+from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.wide_audiences import with_too_wide
+
+KeepUp = Callable[[str, Callable[[], Awaitable[None]]], Awaitable[None]]
+
+
+class Folders:
+    """All followed folders. `run` follows them; `keep_up` restarts a follower that fails."""
+
+    def __init__(self, env: Environment, importer: Importer, config: ConfigFile, keep_up: KeepUp) -> None:
+        self._env = env
+        self._importer = importer
+        self._config = config
+        self._keep_up = keep_up
+        self._followers: dict[Path, Follower] = {}
+        self._tasks: dict[Path, asyncio.Task[None]] = {}
+
+    async def run(self) -> None:
+        """Follow all folders until cancelled."""
+        for folder in await self._env.store.read(followed_folders):
+            self._begin(folder)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            for path in list(self._tasks):
+                await self._end(path)
+
+    async def listed(self) -> FollowedFolders:
+        """Describe the followed folders."""
+        return FollowedFolders(tuple([await self._described(one) for one in list(self._followers.values())]))
+
+    async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import a folder and follow it from then on."""
+        folder = await self._wanted(request)
+        found = await in_own_thread(partial(scan, folder, frozenset()))
+        if found is None:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"{shown(folder.path)} is not a folder that can be read",
+                "check the path",
+            )
+        summary = None
+        chosen = Chosen([*found.changed.values(), *found.others], folder.usual)
+        asked = ImportRequest((str(folder.path),), folder.audience)
+        async with aclosing(self._importer.run(asked, chosen)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    summary = step
+                else:
+                    yield step
+        if summary is None:
+            raise RuntimeError("the import had no summary")
+        failed = {one.path for one in summary.failed}
+        stamps = [found.stamps[path] for path, one in found.changed.items() if shown(one.path) not in failed]
+        await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
+        await self._end(folder.path)
+        self._begin(folder)
+        people = self._importer.people
+        yield await self._env.store.read(
+            partial(with_too_wide, summary=summary, roots=asked.paths, people=people)
+        )
+
+    async def unfollow(self, path: str) -> shapes.FollowedFolder:
+        """Stop following a folder; its items stay."""
+        # A folder that is away has the spelling that it had.
+        known = next((one for one in (canonical(Path(path)), Path(path)) if one in self._followers), None)
+        if known is None:
+            raise DomainError(
+                ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)
+            )
+        was = await self._described(self._followers[known])
+        await self._env.store.write(partial(unfollow_folder, path=known))
+        await self._end(known)
+        return was
+
+    async def _wanted(self, request: FollowRequest) -> FollowedFolder:
+        """Read a request, and complete it by what is known of the folder."""
+        path = await in_own_thread(lambda: canonical(Path(request.path)))
+        for other in self._followers:
+            if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{shown(other)} is followed, and one folder is inside the other",
+                    NextStep(Step.UNFOLLOW, {"folder": str(other)}),
+                )
+        if path not in self._followers and len(self._followers) >= MOST_FOLDERS:
+            raise DomainError(
+                ErrorCode.TOO_MANY,
+                f"you already follow {MOST_FOLDERS} folders, the maximum",
+                NextStep(Step.LIST_FOLDERS),
+            )
+        if request.rest_s is not None and not 0 <= request.rest_s <= MOST_REST_S:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"a file can rest for 0 to {MOST_REST_S:.0f} seconds")
+        default = self._config.config.default_audience
+        known = self._followers.get(path)
+        before = FollowedFolder(path, None, default, DEFAULT_REST_S) if known is None else known.folder
+        return replace(
+            before,
+            audience=before.audience
+            if request.audience is None
+            else find_audience(self._importer.people, request.audience),
+            usual=default,
+            rest=before.rest if request.rest_s is None else request.rest_s,
+            is_mount=await in_own_thread(lambda: os.path.ismount(path)),
+        )
+
+    def _begin(self, folder: FollowedFolder) -> None:
+        follower = self._followers[folder.path] = Follower(self._env, self._importer, folder)
+        work = self._keep_up(f"folder {shown(folder.path)}", follower.run)
+        self._tasks[folder.path] = asyncio.ensure_future(work)
+
+    async def _end(self, path: Path) -> None:
+        self._followers.pop(path, None)
+        if (task := self._tasks.pop(path, None)) is not None:
+            task.cancel()
+            with suppress(asyncio.CancelledError):
+                await task
+
+    async def _described(self, one: Follower) -> shapes.FollowedFolder:
+        folder, ignored, people = one.folder, ignored_files(one.others), self._importer.people
+        nothing = ImportSummary(0, 0, (), {}, ignored=ignored)
+
+        def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
+            return len(places_below(db, folder.path)), with_too_wide(db, nothing, [str(folder.path)], people)
+
+        files, summary = await self._env.store.read(read)
+        return shapes.FollowedFolder(
+            shown(folder.path),
+            audience_label(people, folder.audience or folder.usual),
+            folder.rest,
+            one.state,
+            one.note,
+            files,
+            one.waiting,
+            one.missing.gone,
+            summary.left,
+            tuple(one.failed),
+            tuple(FileNote(path, note) for path, note in one.notes.items()),
+            ignored,
+        )

@@ -1,0 +1,190 @@
+"""Second pass of an import: files become records, batch after batch.
+
+Three batches are in progress at a time. One is analysed, the one before it is signed, and the one before that
+is stored.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.work import FailedFile, FileNote, Progress
+from pkn_protocol.records.circles import EpochKey
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.analysis import Analysed
+from pknd.library.authoring.drafts import wording_of
+from pknd.library.authoring.planning import Plan, next_version
+from pknd.library.authoring.publisher import Draft, Made, Publisher
+from pknd.social.trust.circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.imports import begin_import, note_imported
+from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.relinking import LateLinks, items_of
+from pknd.transfer.importing.signing_order import signing_order
+from pknd.transfer.importing.survey import Survey, failure
+
+BATCH = 256
+"""Files that are stored together: one transaction and one fsync."""
+BATCH_BYTES = 6 * 1024 * 1024
+
+
+@dataclass(slots=True)
+class Written:
+    """Progress of an import. `stored` are numbers of files whose version is on disk."""
+
+    stored: set[int] = field(default_factory=set)
+    failed: dict[int, FailedFile] = field(default_factory=dict)
+    late: list[LateLinks] = field(default_factory=list)
+    notes: list[FileNote] = field(default_factory=list)
+    is_volume_full: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Drafted:
+    """Batch whose analysis has begun: by number the files, and their drafts with a notice for the user."""
+
+    captured: dict[int, Captured]
+    drafts: dict[int, tuple[Draft, str | None]]
+    analysed: Iterator[Analysed]
+
+
+class BatchWriter:
+    """Writer of the planned files of one import. `traces`: as in `Draft`."""
+
+    def __init__(
+        self,
+        env: Environment,
+        publisher: Publisher,
+        pool: AnalysisPool,
+        survey: Survey,
+        plans: Mapping[int, Plan],
+        *,
+        traces: bool,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._pool = pool
+        self._survey = survey
+        self._plans = plans
+        self._traces = traces
+        self._run: int | None = None
+        self.done = Written()
+
+    async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
+        """Write all files. A full volume ends it; what is stored by then stays."""
+        plans, done = self._plans, self.done
+        if not plans:
+            return
+        batches = await asyncio.to_thread(self._batches)
+        writing: asyncio.Future[None] | None = None
+        try:
+            following = await asyncio.to_thread(self._draft, batches[0])
+            for at, batch in enumerate(batches, 1):
+                drafted = following
+                if at < len(batches):
+                    following = await asyncio.to_thread(self._draft, batches[at])
+                audiences = {plans[number].audience for number in batch} - {PUBLIC}
+                epochs = {name: await self._publisher.epoch(name) for name in audiences}
+                made = await asyncio.to_thread(self._sign, drafted, epochs)
+                if writing is not None:
+                    await writing
+                    yield Progress(len(done.stored), len(plans), shown(plans[batch[0]].file.path))
+                if self._run is None and any(one.draft.item is None for one in made.values()):
+                    begin = partial(begin_import, began=self._env.now(), paths=roots)
+                    self._run = await self._env.store.write(begin)
+                writing = asyncio.ensure_future(self._store(made))
+            if writing is not None:
+                await writing
+            yield Progress(len(plans), len(plans), "")
+        except DomainError as error:
+            if error.code != ErrorCode.NO_ROOM:
+                raise
+            if writing is not None:
+                await asyncio.gather(writing, return_exceptions=True)
+            for number, plan in plans.items():
+                if number not in done.stored and number not in done.failed:
+                    done.failed[number] = failure(plan.file.path, _no_room(error))
+            done.is_volume_full = True
+        finally:
+            if writing is not None:
+                # What was handed over is finished, also when nobody listens any more.
+                await asyncio.gather(writing, return_exceptions=True)
+
+    def _batches(self) -> list[list[int]]:
+        files = self._survey.files
+        batches: list[list[int]] = []
+        size = BATCH_BYTES
+        for number in signing_order({number: files[number].links for number in self._plans}):
+            if size >= BATCH_BYTES or len(batches[-1]) >= BATCH:
+                batches.append([])
+                size = 0
+            batches[-1].append(number)
+            size += files[number].size
+        return batches
+
+    def _draft(self, batch: Sequence[int]) -> _Drafted:
+        """Draft the next versions of some files, and begin their analysis; blocking."""
+        survey, store, lang = self._survey, self._env.store, self._publisher.default_lang
+        captured = {}
+        for number in batch:
+            plan, path = self._plans[number], survey.path(number)
+            try:
+                one = self._publisher.described(survey.captured(number))
+                is_new_file = plan.source is None and plan.file.path == path
+                captured[number] = survey.folders.filed(path, one) if is_new_file else one
+            except DomainError as error:
+                self.done.failed[number] = failure(path, error)
+        drafts = store.read_now(
+            lambda db: {
+                number: next_version(db, store.files, self._plans[number], one, default_lang=lang)
+                for number, one in captured.items()
+            }
+        )
+        analysed = self._pool.analyse([wording_of(draft.captured, lang) for draft, _ in drafts.values()])
+        return _Drafted(captured, drafts, analysed)
+
+    def _sign(self, batch: _Drafted, epochs: Mapping[str, EpochKey]) -> dict[int, Made]:
+        """Sign a batch, each file with the links to what is an item by then; blocking."""
+        survey, done = self._survey, self.done
+        made: dict[int, Made] = {}
+        for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
+            path = self._plans[number].file.path
+            links = items_of(survey, number)
+            if links or self._traces:
+                draft = replace(draft, links=links, traces=self._traces)
+            try:
+                one = self._publisher.make(draft, analysed, epochs.get(draft.audience))
+            except DomainError as error:
+                done.failed[number] = failure(path, error)
+                continue
+            if len(links) < len(survey.files[number].links):
+                done.late.append(LateLinks(number, unchanged=False))
+                survey.kept.put(number, batch.captured[number])
+            if number in survey.linked:
+                survey.items[number] = one.record.item_id
+            made[number] = one
+            if note is not None:
+                done.notes.append(FileNote(shown(path), note))
+        self._publisher.check_room(list(made.values()))
+        return made
+
+    async def _store(self, made: dict[int, Made]) -> None:
+        """Store a batch, and note its new items as those of this import."""
+        if not made:
+            return
+        new = [one.record.item_id for one in made.values() if one.draft.item is None]
+        along = None if self._run is None else partial(note_imported, number=self._run, items=new)
+        await self._publisher.write(list(made.values()), along=along)
+        self.done.stored.update(made)
+
+
+def _no_room(error: DomainError) -> DomainError:
+    """Word the error for each file that was not imported."""
+    return DomainError(error.code, "not imported, the volume is full", "free some space and import again")

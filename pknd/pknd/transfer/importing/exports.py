@@ -1,0 +1,96 @@
+"""Writing out of exports before they are imported, with progress."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable, Generator, Sequence
+from pathlib import Path
+
+from pkn_protocol.control.work import Progress
+from pknd.base.threads import over
+from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.files import shown
+from pknd.storage.environment import Environment
+from pknd.transfer.importing.unfolded import Export, Unfolded
+
+_STEP_SECONDS = 0.2
+KEPT_SECONDS = 600.0
+"""After a dry run its user reads the list, and mostly imports the same files."""
+
+
+class Exports:
+    """Exports that are written out for imports. Those of the last dry run are kept for a while.
+
+    `check_room` raises DomainError if the volume has no room for so many bytes.
+    """
+
+    def __init__(self, env: Environment, check_room: Callable[[int], None]) -> None:
+        self._env = env
+        self._check_room = check_room
+        self._kept: Unfolded | None = None
+
+    async def write_out(self, paths: Sequence[Path], unfolded: Unfolded) -> AsyncGenerator[Progress, None]:
+        """Write out those of some files that are exports; other files stay as they are.
+
+        Raises:
+            DomainError: an export is damaged or hostile, or the volume has no room for it.
+        """
+        unfolded.state = await asyncio.to_thread(_state_of, paths)
+        if self._kept is not None and self._kept.state == unfolded.state:
+            unfolded.exports += self._kept.exports
+            self._kept = None
+            return
+        for path in paths:
+            found = await asyncio.to_thread(recognise, path)
+            if found is None:
+                continue
+            name = f"import-{self._env.random_bytes(8).hex()}"
+            folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
+            out = Unfolding(folder, shown(path), self._check_room)
+            unfolded.exports.append(Export(path, found, out))
+            entries = found.unfold(path, out)
+            work: asyncio.Future[bool] | None = None
+            try:
+                is_done = False
+                while not is_done:
+                    work = asyncio.ensure_future(asyncio.to_thread(_some, entries, self._env.monotonic))
+                    is_done = await asyncio.shield(work)
+                    yield Progress(out.notes, None, shown(path))
+            finally:
+                if work is not None:
+                    # The thread writes into the folder until then.
+                    await over(work)
+                await over(asyncio.ensure_future(asyncio.to_thread(entries.close)))
+
+    async def close(self, unfolded: Unfolded, *, is_kept: bool) -> None:
+        """Delete what was written out, or keep it for the next import of the same files."""
+        if not unfolded.exports:
+            return
+        old = unfolded
+        if is_kept:
+            old, self._kept = self._kept or Unfolded(), unfolded
+            asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
+        # Whoever asked for the import may be gone by now.
+        await over(asyncio.ensure_future(asyncio.to_thread(old.remove)))
+
+    def _forget(self, unfolded: Unfolded) -> None:
+        if self._kept is unfolded:
+            self._kept = None
+            asyncio.get_running_loop().run_in_executor(None, unfolded.remove)
+
+
+def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
+    """Describe files so that a change is seen."""
+    found = []
+    for path in paths:
+        if path.is_file():
+            about = path.stat()
+            found.append((str(path), about.st_size, about.st_mtime_ns))
+    return tuple(found)
+
+
+def _some(entries: Generator[int, None, None], monotonic: Callable[[], float]) -> bool:
+    """Write out entries for a moment; whether these were the last ones."""
+    end = monotonic() + _STEP_SECONDS
+    return all(monotonic() < end for _ in entries)

@@ -1,0 +1,41 @@
+"""Selection of files for an import."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import field
+from pathlib import Path
+
+from pkn_protocol.control.work import IgnoredFile, ImportRequest
+from pkn_protocol.values import value_class
+from pknd.formats.capture.files import shown
+from pknd.formats.capture.folder import FoundFile, walk
+
+
+@value_class
+class Chosen:
+    """Files of a followed folder that a walk found before; an import takes these and walks no more.
+
+    A file gets the audience `usual` if nothing states another one. `keeps`: an item keeps its audience unless
+    the file states one, whatever the request asks for. `renamed` has the earlier paths of files. When all
+    are read, `postponed` names those that are left for the next time.
+    """
+
+    found: Sequence[FoundFile]
+    usual: str
+    keeps: bool = False
+    renamed: Mapping[Path, Path] = field(default_factory=dict)
+    postponed: Callable[[], Container[str]] = frozenset
+
+
+def walk_of(request: ImportRequest) -> Iterator[FoundFile]:
+    """Walk the files and folders that a request names; blocking."""
+    also = frozenset(map(Path, request.also))
+    return walk([Path(path) for path in request.paths], everything=request.everything, also=also)
+
+
+def ignored_files(found: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
+    """List what was left out, as the summary of an import has it."""
+    return tuple(
+        IgnoredFile(shown(one.path), one.ignored, one.secret) for one in found if one.ignored is not None
+    )

@@ -1,0 +1,302 @@
+"""Import of files and folders: repeatable, bounded in memory; bad files are reported and skipped."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Iterator, Sequence
+from contextlib import aclosing, nullcontext
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step, joined
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    ImportRequest,
+    ImportSummary,
+    LeftItem,
+    PlannedFile,
+    Progress,
+)
+from pknd.base.errors import DomainError
+from pknd.base.threads import over, release_free_memory
+from pknd.formats.capture.files import shown
+from pknd.formats.capture.folder import FoundFile
+from pknd.library.authoring.places import canonical
+from pknd.library.authoring.planning import AS_BEFORE, Plan, lacks_links, plan_file
+from pknd.library.authoring.publisher import Publisher
+from pknd.social.trust.audiences import audience_label, find_audience, width
+from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.sources.source_files import describe_sources, move_source, put_sources
+from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.exports import Exports
+from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
+from pknd.transfer.importing.missing_files import gone_from
+from pknd.transfer.importing.older_sources import renew_sources
+from pknd.transfer.importing.relinking import LateLinks, items_of, relink
+from pknd.transfer.importing.survey import Survey, begin_survey, failure
+from pknd.transfer.importing.unfolded import Unfolded
+from pknd.transfer.importing.wide_audiences import left_for
+
+_READ_AT_ONCE = 128
+_MANY_FILES = 5000
+MOST_FILES = 1_000_000
+
+
+@dataclass(slots=True)
+class _Planned:
+    """Plan of an import: `new` files by number, `late` ones whose version may lack a link, and notices on
+    others."""
+
+    new: dict[int, Plan] = field(default_factory=dict)
+    same: list[Plan] = field(default_factory=list)
+    late: list[LateLinks] = field(default_factory=list)
+    skipped: list[FileNote] = field(default_factory=list)
+    left: dict[int, LeftItem] = field(default_factory=dict)
+    elsewhere: set[Path] = field(default_factory=set)
+
+
+class Importer:
+    def __init__(self, env: Environment, publisher: Publisher, config: ConfigFile) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._config = config
+        self._turn = asyncio.Lock()
+        self._exports = Exports(env, publisher.check_bytes)
+
+    @property
+    def people(self) -> PeopleView:
+        """The people and circles for whom files can be."""
+        return self._publisher.people
+
+    async def run(
+        self, request: ImportRequest, chosen: Chosen | None = None
+    ) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import, with progress events and the summary last. All files are read first, then written. Exports
+        of other programs are written out before.
+
+        One import writes at a time, since two could make two items of one file.
+        """
+        async with (
+            nullcontext() if request.dry_run else self._turn,
+            aclosing(self._run(request, chosen)) as steps,
+        ):
+            async for step in steps:
+                yield step
+
+    async def _run(
+        self, request: ImportRequest, chosen: Chosen | None
+    ) -> AsyncGenerator[Progress | ImportSummary, None]:
+        for path in request.paths:
+            if not Path(path).is_absolute():
+                raise DomainError(ErrorCode.BAD_REQUEST, f"the path {str(path)!r} is not absolute")
+        if request.audience is not None:
+            request = replace(request, audience=find_audience(self._publisher.people, request.audience))
+        request = await asyncio.to_thread(_respelled, request)
+        unfolded, pool, summary = Unfolded(), AnalysisPool(), None
+        try:
+            writing = self._exports.write_out([Path(path) for path in request.paths], unfolded)
+            async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
+                async for progress in writing:
+                    yield progress
+                async for step in steps:
+                    if isinstance(told := unfolded.told(step), ImportSummary):
+                        summary = told
+                    else:
+                        yield told
+        finally:
+            try:
+                await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
+            finally:
+                await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
+        if summary is not None:
+            if summary.imported + summary.unchanged >= _MANY_FILES:
+                await asyncio.to_thread(release_free_memory)
+            yield summary
+
+    async def _import(
+        self, request: ImportRequest, unfolded: Unfolded, pool: AnalysisPool, chosen: Chosen | None
+    ) -> AsyncGenerator[Progress | ImportSummary, None]:
+        await renew_sources(self._env, keep_metadata=self._publisher.keep_metadata)
+        named = [Path(path) for path in request.paths]
+        request = unfolded.request(request)
+        found = await asyncio.to_thread(lambda: list(walk_of(request) if chosen is None else chosen.found))
+        if len(found) > MOST_FILES:
+            raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
+        files = [one.path for one in found if one.problem is None and one.ignored is None]
+        left_out = [one for one in found if one.problem is not None or one.ignored is not None]
+        del found
+        roots = [Path(path) for path in request.paths]
+        people = self._publisher.people
+        default = self._config.config.default_audience if chosen is None else chosen.usual
+        survey = await self._env.store.read(
+            lambda db: begin_survey(
+                db, roots, people=people, asked=request.audience, default=default, unfolded=unfolded
+            )
+        )
+        if chosen is not None:
+            survey.keeps, survey.renamed = chosen.keeps, chosen.renamed
+        traces = request.keep_metadata or self._publisher.keep_metadata
+        for at in range(0, len(files), _READ_AT_ONCE):
+            part = files[at : at + _READ_AT_ONCE]
+            await asyncio.to_thread(self._env.store.read_now, partial(survey.read, paths=part))
+            if not request.dry_run:
+                # Processes start while the other files are read.
+                await asyncio.to_thread(pool.expect, survey.new_chars * len(files) // (at + len(part)))
+            yield Progress(at + len(part), None, shown(part[-1]))
+        if chosen is not None:
+            await asyncio.to_thread(_leave_changed, survey, chosen)
+        planned = await asyncio.to_thread(self._plan, survey, request)
+        writer = BatchWriter(
+            self._env, self._publisher, pool, survey, planned.new, traces=request.keep_metadata
+        )
+        done, linked = writer.done, 0
+        if not request.dry_run:
+            if survey.returned is not None and (found_again := survey.returned.found):
+                await self._env.store.write(lambda db: put_sources(db, found_again))
+            await self._note_same(planned)
+            async with aclosing(writer.write(named)) as steps:
+                async for progress in steps:
+                    yield progress
+            late = [] if done.is_volume_full else [*planned.late, *done.late]
+            async for step in relink(self._env, self._publisher, survey, late):
+                linked += step.linked
+                done.notes += [_not_linked(path, error) for path, error in step.failed]
+                yield Progress(step.seen, len(late), "links")
+        gone, more = await asyncio.to_thread(
+            gone_from,
+            self._env,
+            unfolded.others(roots) if chosen is None else (),
+            [*files, *(one.path for one in left_out)],
+            planned.elsewhere,
+        )
+        new = {number: one for number, one in planned.new.items() if number in done.stored or request.dry_run}
+        yield ImportSummary(
+            len(new),
+            len(planned.same),
+            (*_problems(left_out), *survey.failed, *done.failed.values()),
+            dict(Counter(audience_label(people, one.audience) for one in new.values())),
+            request.dry_run,
+            tuple(planned.skipped),
+            (*_notes(survey, new), *_kept_narrow(new, request, chosen), *done.notes, *more),
+            tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
+            linked,
+            tuple(gone),
+            _files(new, people) if request.dry_run else (),
+            ignored=ignored_files(left_out),
+            with_place=0 if traces else _with_place(survey, new),
+        )
+
+    def _plan(self, survey: Survey, request: ImportRequest) -> _Planned:
+        """Plan all files that were read; blocking."""
+        planned = _Planned()
+        self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
+        survey.resolve()
+
+        def work(db: sqlite3.Connection) -> None:
+            for number, one in survey.files.items():
+                plan = plan_file(
+                    db,
+                    one.file,
+                    one.readers,
+                    one.source,
+                    again=request.again,
+                    traces=request.keep_metadata and survey.path(number) == one.file.path,
+                )
+                if plan.is_retracted:
+                    planned.skipped.append(FileNote(shown(one.file.path), "it was retracted"))
+                    continue
+                if plan.moved_from is not None:
+                    planned.elsewhere.add(plan.moved_from)
+                if (left := plan.left_item()) is not None:
+                    planned.left[number] = left
+                if not plan.is_same:
+                    planned.new[number] = plan
+                    continue
+                planned.same.append(plan)
+                links = items_of(survey, number)
+                if len(links) < len(one.links) or lacks_links(db, plan, links):
+                    planned.late.append(LateLinks(number, unchanged=True))
+
+        self._env.store.read_now(work)
+        return planned
+
+    async def _note_same(self, planned: _Planned) -> None:
+        """Note the present place and digest of unchanged files."""
+        moved = [(one.moved_from, one.file.path) for one in planned.same if one.moved_from is not None]
+        described = [
+            one.file
+            for one in planned.same
+            if one.source is not None
+            and (one.source.file.content, one.source.file.names) != (one.file.content, one.file.names)
+        ]
+
+        def work(db: sqlite3.Connection) -> None:
+            for old, new in moved:
+                move_source(db, old, new)
+            describe_sources(db, described)
+
+        if moved or described:
+            await self._env.store.write(work)
+
+
+def _leave_changed(survey: Survey, chosen: Chosen) -> None:
+    postponed = chosen.postponed()
+    for number, one in list(survey.files.items()):
+        if str(one.file.path) in postponed:
+            survey.leave(number)
+
+
+def _respelled(request: ImportRequest) -> ImportRequest:
+    """Write each path of a request in its one spelling."""
+    paths = dict.fromkeys(str(canonical(Path(path))) for path in request.paths)
+    also = tuple(str(canonical(Path(path))) for path in request.also)
+    return replace(request, paths=tuple(paths), also=also)
+
+
+def _problems(found: Sequence[FoundFile]) -> list[FailedFile]:
+    return [failure(one.path, one.problem) for one in found if one.problem is not None]
+
+
+def _notes(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
+    return [
+        FileNote(shown(plan.file.path), note)
+        for number, plan in new.items()
+        for note in survey.files[number].notes
+    ]
+
+
+def _kept_narrow(new: dict[int, Plan], request: ImportRequest, chosen: Chosen | None) -> Iterator[FileNote]:
+    """Tell of items that keep fewer readers than a new file gets, though their text no longer says so."""
+    if chosen is None or not chosen.keeps:
+        return
+    usual = request.audience or chosen.usual
+    for plan in new.values():
+        if plan.why == AS_BEFORE and width(plan.audience) < width(usual):
+            path = shown(plan.file.path)
+            step = NextStep(Step.IMPORT_FOR, {"file": path, "audience": usual})
+            yield FileNote(path, Notice(f"its item is still {plan.audience}, as before", step))
+
+
+def _with_place(survey: Survey, new: dict[int, Plan]) -> int:
+    """Count the pictures and films for others that may say where they were taken."""
+    return sum(survey.files[number].has_place and one.audience != PRIVATE for number, one in new.items())
+
+
+def _files(new: dict[int, Plan], people: PeopleView) -> tuple[PlannedFile, ...]:
+    return tuple(
+        PlannedFile(shown(one.file.path), audience_label(people, one.audience), one.why)
+        for one in new.values()
+    )
+
+
+def _not_linked(path: Path, error: DomainError) -> FileNote:
+    return FileNote(shown(path), joined("imported, but some links are missing", error.line()))

@@ -1,0 +1,107 @@
+"""Sources that an earlier program noted, brought up to date before the first import of this one."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.records.model import Item
+from pknd.formats.capture.changes import reader_of
+from pknd.formats.capture.traces import has_traces
+from pknd.library.authoring.places import canonical
+from pknd.library.authoring.sources import SHARED_WITH_PLACE, digest_of_content, digest_of_state
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.circles import PRIVATE
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.sources.source_files import (
+    Source,
+    SourceFile,
+    describe_sources,
+    move_source,
+    source_at,
+    unknown_sources,
+)
+
+_AT_ONCE = 200
+_RESPELLED = "sources-respelled"
+
+
+async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
+    """Give sources the one spelling of their folder, and note by which content their files are known.
+
+    Pictures and films that others got with the place count as changed, unless the user wants that.
+    """
+    store = env.store
+    if await store.read(_is_respelled):
+        return
+    await store.write(_respell)
+    while True:
+        known = await store.read(partial(_known, files=store.files, keep_metadata=keep_metadata))
+        if not known:
+            break
+        await store.write(partial(describe_sources, files=known))
+    await store.write(
+        lambda db: db.execute("INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)", (_RESPELLED, b""))
+    )
+
+
+def _is_respelled(db: sqlite3.Connection) -> bool:
+    return db.execute("SELECT 1 FROM setting WHERE key = ?", (_RESPELLED,)).fetchone() is not None
+
+
+def _respell(db: sqlite3.Connection) -> None:
+    spelled: dict[Path, Path] = {}
+    for (raw,) in db.execute("SELECT path FROM source").fetchall():
+        path = Path(os.fsdecode(raw))
+        folder = spelled.get(path.parent)
+        if folder is None:
+            folder = spelled[path.parent] = canonical(path.parent)
+        if folder != path.parent and source_at(db, folder / path.name) is None:
+            move_source(db, path, folder / path.name)
+
+
+def _known(db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool) -> list[SourceFile]:
+    """Describe the files of some sources, each with the digest of the content that was published."""
+    return [
+        _described(db, files, one, keep_metadata=keep_metadata) for one in unknown_sources(db, most=_AT_ONCE)
+    ]
+
+
+def _described(
+    db: sqlite3.Connection, files: BlockFiles, source: Source, *, keep_metadata: bool
+) -> SourceFile:
+    held = get(db, source.record)
+    item = None if held is None else held.record.body
+    if held is None or not isinstance(item, Item) or item.payload is None:
+        return replace(source.file, content=b"")
+    is_medium = item.payload.type.startswith(("image/", "video/"))
+    is_told = is_medium and held.record.audience != PRIVATE and not keep_metadata
+    own = db.execute(
+        "SELECT size, mtime_ns FROM own_file WHERE path = ? ORDER BY rowid DESC LIMIT 1",
+        (os.fsencode(source.path),),
+    ).fetchone()
+    if own is not None:
+        content, has_place = digest_of_state(*own), is_told and _file_has_traces(source.path)
+    else:
+        try:
+            data = read_whole(db, files, item.payload)
+        except (LookupError, ValueError, OriginalChanged):
+            return replace(source.file, content=b"")
+        content, has_place = digest_of_content(data), is_told and has_traces(reader_of(data), len(data))
+    return replace(source.file, content=content, digest=SHARED_WITH_PLACE if has_place else source.digest)
+
+
+def _file_has_traces(path: Path) -> bool:
+    try:
+        with path.open("rb") as file:
+            descriptor = file.fileno()
+            size = os.fstat(descriptor).st_size
+            return has_traces(lambda at, count: os.pread(descriptor, count, at), size)
+    except OSError:
+        return False

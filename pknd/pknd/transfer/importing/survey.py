@@ -1,0 +1,314 @@
+"""First reading of all files of an import: their fields, audience and links.
+
+Links mean something only once the names of all files are known, and a picture is for those who may read the
+notes that show it. So everything is read before anything is written. Texts are kept for the writing, as far
+as a bounded part of memory holds them; the others are read again.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from pkn_protocol.control.steps import joined
+from pkn_protocol.control.work import FailedFile
+from pkn_protocol.records.ids import Cid
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.drafts import notes_on
+from pknd.library.authoring.link_targets import hrefs_of, named_item, names_of, vault_of, widest
+from pknd.library.authoring.names import NOTE_SUFFIXES, Names
+from pknd.library.authoring.payloads import keeps_place
+from pknd.library.authoring.planning import Readers
+from pknd.library.authoring.returned_items import ReturnedItems
+from pknd.library.authoring.sources import digest_of, file_now, source_of
+from pknd.library.authoring.stated_circles import with_circle
+from pknd.social.trust.audiences import audience_of, width
+from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.sources.imports import roots_of
+from pknd.storage.store.sources.source_files import (
+    Source,
+    SourceFile,
+    audience_of_source,
+    has_sources,
+    shown_by,
+    source_at,
+    sources_below,
+)
+from pknd.transfer.importing.earlier_attachments import shown_before
+from pknd.transfer.importing.kept_contents import KeptContents
+from pknd.transfer.importing.known_bookmarks import KnownBookmarks
+from pknd.transfer.importing.unfolded import Unfolded
+from pknd.transfer.importing.vault_folders import VaultFolders
+
+_PLAIN_TEXT = ".txt"
+_MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (_PLAIN_TEXT, ".html", ".htm"))
+
+
+@dataclass(slots=True)
+class Surveyed:
+    """File that was read. `source` is the item that it was published as, for the audience `before`. `links`
+    are numbers of files and ids of items, in order. `is_shown`: a picture or an attachment, whose audience is
+    that of the notes that show it. `has_place`: it may say where it was taken, also when it is cleaned."""
+
+    number: int
+    file: SourceFile
+    size: int
+    readers: Readers
+    source: Source | None = None
+    before: str | None = None
+    links: tuple[int | Cid, ...] = ()
+    notes: tuple[str, ...] = ()
+    is_shown: bool = False
+    has_place: bool = False
+
+
+@dataclass(slots=True)
+class Survey:
+    """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
+    mean files that were published before from below `roots`. `keeps` and `renamed`: as in `Chosen`."""
+
+    asked: str | None
+    default: str
+    names: Names
+    roots: Sequence[Path] = ()
+    files: dict[int, Surveyed] = field(default_factory=dict)
+    items: dict[int, Cid] = field(default_factory=dict)
+    failed: list[FailedFile] = field(default_factory=list)
+    returned: ReturnedItems | None = None
+    people: PeopleView | None = None
+    """The people and circles that files may name as their audience."""
+    keeps: bool = False
+    renamed: Mapping[Path, Path] = field(default_factory=dict)
+    bookmarks: KnownBookmarks | None = None
+    unfolded: Unfolded = field(default_factory=Unfolded)
+    folders: VaultFolders = field(default_factory=VaultFolders)
+    kept: KeptContents = field(default_factory=KeptContents)
+    linked: set[int | Cid] = field(default_factory=set)
+    """Both ends of all links. New items of other files are not noted in `items`."""
+    new_chars: int = 0
+    """Length of all new or changed texts that were read."""
+    _taken: set[Path] = field(default_factory=set)
+    _readers: dict[Readers, Readers] = field(default_factory=dict)
+    """Most files have the same ones, and share one object."""
+    _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    _shown_elsewhere: dict[int, str] = field(default_factory=dict)
+
+    def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
+        """Read some files; blocking."""
+        known = has_sources(db)
+        for path in paths:
+            number = self.names.add(str(path))
+            try:
+                captured = self._capture(path)
+                audience_of(None, captured.audience, self.default)
+                place = self.unfolded.place(path)
+                file = file_now(place, captured, names_of(captured))
+            except DomainError as error:
+                self.failed.append(failure(path, error))
+                continue
+            except OSError as error:
+                problem = CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}")
+                self.failed.append(failure(path, problem))
+                continue
+            self.names.call(number, file.names)
+            readers = Readers(
+                self.default, self.asked, captured.audience, captured.audience_reason, keeps=self.keeps
+            )
+            readers = self._readers.setdefault(readers, readers)
+            source = (self._renamed(db, place) or source_of(db, file, self._taken)) if known else None
+            if source is None and self.returned is not None:
+                source = self.returned.take(db, file, captured)
+            elif source is not None and self.returned is not None:
+                source = self.returned.caught_up(db, source, file, captured)
+            if source is None and self.bookmarks is not None:
+                source = self.bookmarks.take(db, file, captured)
+                if source is not None and source.digest == file.digest and self.returned is not None:
+                    self.returned.found.append(source)
+            one = Surveyed(number, file, captured.size, readers, source, notes=notes_on(captured))
+            one.has_place = keeps_place(captured)
+            one.is_shown = captured.audience is None and not _is_note(captured)
+            self.files[number] = one
+            if hrefs := hrefs_of(captured):
+                self._hrefs[number] = hrefs
+            if source is not None:
+                self._taken.add(source.path)
+                self.items[number] = source.item
+                one.before = audience_of_source(db, source)
+            if source is None or source.digest != file.digest:
+                self.kept.put(number, captured)
+                self.new_chars += len(captured.text or "")
+
+    def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
+        """Find the item of a file whose earlier path is known."""
+        before = self.renamed.get(path)
+        if before is None or before in self._taken:
+            return None
+        return source_at(db, path) or source_at(db, before)
+
+    def leave(self, number: int) -> None:
+        """Leave a file for a later import."""
+        one = self.files.pop(number)
+        self._hrefs.pop(number, None)
+        self.kept.take(number)
+        if one.source is None:
+            self.items.pop(number, None)
+
+    def add_published(self, db: sqlite3.Connection, files: BlockFiles) -> None:
+        """Add what was published before from the same folders and is not imported now: links may mean it, and
+        it may show what is."""
+        has_shown = any(one.is_shown for one in self.files.values())
+        if not self._hrefs and not has_shown:
+            return
+        before = [
+            one for root in self.roots for one in sources_below(db, root) if one.path not in self._taken
+        ]
+        for source in before:
+            number = self.names.add(str(source.path))
+            self.names.call(number, source.file.names)
+            self.items[number] = source.item
+        if has_shown:
+            for number, audience in shown_before(db, files, before, self.names, self._is_shown_by):
+                self._note_shown(number, audience)
+        others = {item for number, item in self.items.items() if number not in self.files}
+        for one in self.files.values():
+            if one.is_shown and one.source is not None:
+                for item, audience in shown_by(db, one.source.item):
+                    if item in others:
+                        self._note_shown(one.number, audience)
+
+    def _note_shown(self, number: int, audience: str) -> None:
+        """Note for whom a file is shown by a note that is not imported now; the widest audience counts."""
+        known = self._shown_elsewhere.get(number, audience)
+        self._shown_elsewhere[number] = max(known, audience, key=width)
+
+    def _is_shown_by(self, number: int, note: Source) -> bool:
+        """Whether a file that a note links to is a picture or an attachment of it."""
+        one = self.files.get(number)
+        return one is not None and one.is_shown and not self._is_plain_note(number, [note.path])
+
+    def resolve(self) -> None:
+        """Find out what links mean, and from that who may read pictures and attachments; blocking."""
+        for number, hrefs in self._hrefs.items():
+            path = self.names.paths[number]
+            targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
+            found = dict.fromkeys(target for target in targets if target is not None and target != number)
+            self.files[number].links = tuple(found)
+            self.linked.update(found, (number,))
+        self._hrefs.clear()
+        self._narrow()
+        for one in self.files.values():
+            if one.before is not None and one.readers.audience(one.before)[0] != one.before:
+                # Links to the file mean the item that it becomes now.
+                del self.items[one.number]
+
+    def _narrow(self) -> None:
+        """Narrow the audience of files to the readers of the notes that show them; an attachment may show
+        another one."""
+        showing: dict[int, list[int]] = {number: [] for number in self._shown_elsewhere}
+        for one in self.files.values():
+            for target in one.links:
+                if isinstance(target, int) and target in self.files and self.files[target].is_shown:
+                    showing.setdefault(target, []).append(one.number)
+        for number in [
+            number for number, by in showing.items() if self._is_plain_note(number, map(self.path, by))
+        ]:
+            del showing[number]
+        widest_yet = {number: self._shown_elsewhere.get(number, PRIVATE) for number in showing}
+        changed = True
+        while changed:
+            changed = False
+            for number, by in showing.items():
+                reached = (self._reach(one, widest_yet) for one in by)
+                found = max((widest_yet[number], *reached), key=width)
+                if found != widest_yet[number]:
+                    widest_yet[number], changed = found, True
+        for number, most in widest_yet.items():
+            one = self.files[number]
+            one.readers = replace(one.readers, most=most)
+
+    def _is_plain_note(self, number: int, by: Iterable[Path]) -> bool:
+        """Tell whether a plain text is a note among others, and not the attachment of one."""
+        return _is_plain(self.path(number)) and any(map(_is_plain, by))
+
+    def path(self, number: int) -> Path:
+        """Return where a file is read; an entry of an export is known by another place."""
+        path, one = self.names.paths[number], self.files.get(number)
+        return one.file.path if one is not None and str(one.file.path) == path else Path(path)
+
+    def _reach(self, number: int, widest_yet: dict[int, str]) -> str:
+        """Find the audience of a file that shows others."""
+        audience = self.files[number].readers.audience(self.files[number].before)[0]
+        most = widest_yet.get(number, audience)
+        return min(audience, most, key=width)
+
+    def captured(self, number: int) -> Captured:
+        """Get the content of a file, from memory or from disk; blocking.
+
+        Raises:
+            CaptureError: it cannot be read any more, or says something else now.
+        """
+        if (kept := self.kept.take(number)) is not None:
+            return kept
+        one = self.files[number]
+        captured = self._capture(path := self.path(number))
+        if captured.audience != one.readers.stated or digest_of(path, captured) != one.file.digest:
+            # It may be for fewer people by now.
+            raise CaptureError("changed", "it changed while it was imported", "import it again")
+        return captured
+
+    def _capture(self, path: Path) -> Captured:
+        captured = self.unfolded.capture(path)
+        return captured if self.people is None else with_circle(captured, self.people, self.asked)
+
+
+def begin_survey(
+    db: sqlite3.Connection,
+    paths: Sequence[Path],
+    *,
+    people: PeopleView,
+    asked: str | None,
+    default: str,
+    unfolded: Unfolded,
+) -> Survey:
+    """Begin the survey of files and folders, with what was published before from the folders around them, or
+    from earlier exports of the same programs."""
+    roots = [*unfolded.folders, *unfolded.places]
+    for path in paths:
+        if path in unfolded.folders:
+            continue
+        roots += [path if path.is_dir() else path.parent, *roots_of(db, path)]
+        if (vault := vault_of(path)) is not None:
+            roots.append(vault)
+    return Survey(
+        asked,
+        default,
+        Names(map(str, dict.fromkeys(roots))),
+        widest(roots),
+        returned=ReturnedItems(db, people.me),
+        people=people,
+        bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
+        unfolded=unfolded,
+    )
+
+
+def _is_plain(path: Path) -> bool:
+    return path.suffix.lower() == _PLAIN_TEXT
+
+
+def _is_note(captured: Captured) -> bool:
+    """Tell whether a file is a text of its own, whoever links to it."""
+    name = (captured.name or "").lower()
+    return captured.media_type == "text/markdown" or name.endswith(_MARKUP)
+
+
+def failure(path: Path, error: DomainError | None) -> FailedFile:
+    """Describe a failure without the path, which stands beside it."""
+    if error is None:
+        return FailedFile(shown(path), "")
+    return FailedFile(shown(path), joined(error.message.removeprefix(shown(path)).strip(), error.hint))

@@ -1,0 +1,173 @@
+"""Exports of other programs while they are imported: the folder that each was written out into.
+
+An entry is known by its program and its key, not by a path. So a newer export in another file continues its
+items.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path, PurePath
+from typing import TypeVar
+
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    FoundExport,
+    GoneFile,
+    IgnoredFile,
+    ImportRequest,
+    ImportSummary,
+    LeftItem,
+    PlannedFile,
+    Progress,
+)
+from pkn_protocol.values import value_class
+from pknd.formats.capture.audience import readers_of
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.exports.formats import Format
+from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.files import capture_file, shown
+from pknd.formats.capture.stated_fields import narrowed
+from pknd.library.authoring.places import EXPORTS
+from pknd.transfer.importing.vault_folders import nested_tag, with_tag
+
+_NOTE = "text/markdown"
+
+_Line = TypeVar("_Line", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile)
+
+
+@value_class
+class Export:
+    """Export that is imported from `file`, and was written out."""
+
+    file: Path
+    format: Format
+    out: Unfolding
+
+    @property
+    def place(self) -> Path:
+        return EXPORTS / self.format.place
+
+
+@dataclass(slots=True)
+class Unfolded:
+    """All exports of one import; without any, files are read and known where they lie. `state` has the size
+    and the time of each file that was named."""
+
+    exports: list[Export] = field(default_factory=list)
+    state: tuple[tuple[str, int, int], ...] = ()
+    _paths: dict[Path, str] = field(default_factory=dict)
+
+    @property
+    def folders(self) -> list[Path]:
+        return [one.out.folder for one in self.exports]
+
+    @property
+    def places(self) -> list[Path]:
+        return [one.place for one in self.exports]
+
+    def request(self, request: ImportRequest) -> ImportRequest:
+        """Ask for the folders in place of the exports."""
+        folders = {shown(one.file): str(one.out.folder) for one in self.exports}
+        return replace(request, paths=tuple(folders.get(path, path) for path in request.paths))
+
+    def others(self, paths: Sequence[Path]) -> list[Path]:
+        """Select paths that are no exports."""
+        return [path for path in paths if self._within(path / "-") is None]
+
+    def place(self, path: Path) -> Path:
+        """Return the place by which a file is known from one import to the next."""
+        found = self._within(path)
+        if found is None:
+            return path
+        one, within = found
+        place = one.place / (one.out.keys.get(within, within) + PurePath(within).suffix.lower())
+        self._paths[place] = f"{shown(one.file)}/{within}"
+        return place
+
+    def capture(self, path: Path) -> Captured:
+        """Read a file. Notes of an export get their folders as a nested tag."""
+        captured, found = capture_file(path), self._within(path)
+        if found is None:
+            return captured
+        if captured.path is not None:
+            captured = replace(captured, is_copied=True)
+        if captured.media_type != _NOTE:
+            return captured
+        if captured.kind is ItemKind.BOOKMARK and captured.url is not None:
+            return _bookmark(captured, captured.url)
+        return _filed(captured, found[1].split("/")[:-1])
+
+    def told(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
+        """Name entries by the export that the user gave."""
+        if not self.exports:
+            return step
+        if isinstance(step, Progress):
+            return replace(step, what=self._named(step.what))
+        return replace(
+            step,
+            failed=(
+                *(problem for one in self.exports for problem in one.out.problems),
+                *self._all(step.failed),
+            ),
+            skipped=self._all(step.skipped),
+            notes=(
+                *(FileNote(shown(one.file), remark) for one in self.exports for remark in one.out.remarks),
+                *self._all(step.notes),
+            ),
+            left=self._all(step.left),
+            gone=self._all(step.gone),
+            files=self._all(step.files),
+            ignored=self._all(step.ignored),
+            exports=tuple(
+                FoundExport(shown(one.file), one.format.name, one.format.entry, one.out.notes)
+                for one in self.exports
+            ),
+        )
+
+    def remove(self) -> None:
+        """Delete what was written out; blocking."""
+        for folder in self.folders:
+            shutil.rmtree(folder, ignore_errors=True)
+
+    def _within(self, path: Path) -> tuple[Export, str] | None:
+        text = str(path)
+        for one in self.exports:
+            folder = f"{one.out.folder}{os.sep}"
+            if text.startswith(folder):
+                return one, text[len(folder) :]
+        return None
+
+    def _named(self, path: str) -> str:
+        if (known := self._paths.get(Path(path))) is not None:
+            return known
+        found = self._within(Path(path))
+        return path if found is None else f"{shown(found[0].file)}/{found[1]}"
+
+    def _all(self, lines: Sequence[_Line]) -> tuple[_Line, ...]:
+        return tuple(replace(line, path=self._named(line.path)) for line in lines)
+
+
+def _bookmark(captured: Captured, url: str) -> Captured:
+    """Make a bookmark as `pkn publish URL` does, without the name of a file."""
+    text = (captured.text or "").strip("\n")
+    return replace(
+        captured,
+        name=None,
+        text=text,
+        excerpt=f"{text}\n{url}",
+        data=text.encode() if text else None,
+        size=len(text.encode()),
+    )
+
+
+def _filed(captured: Captured, folders: Sequence[str]) -> Captured:
+    tag = nested_tag(folders)
+    if tag is None:
+        return captured
+    captured = with_tag(captured, tag)
+    return narrowed(captured, readers_of((), (tag,))) if captured.audience is None else captured

@@ -1,0 +1,59 @@
+"""Folders of an Obsidian vault as nested tags of its notes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from pknd.formats.capture.audience import readers_of
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.tags import BadTag, clean_tag
+
+_MARK = ".obsidian"
+_NOTE = "text/markdown"
+
+
+class VaultFolders:
+    """Folders that were looked at, each with its tag; None outside a vault and at its top."""
+
+    def __init__(self) -> None:
+        self._tags: dict[str, str | None] = {}
+
+    def filed(self, path: Path, captured: Captured) -> Captured:
+        """Add the tag of its folder to a new note; blocking. Notes that were imported before have none, and
+        stay unchanged."""
+        if captured.media_type != _NOTE:
+            return captured
+        folder = str(path).removesuffix(path.name)
+        if folder not in self._tags:
+            self._tags[folder] = _tag_of(path.parent)
+        tag = self._tags[folder]
+        # A note that is shared has no tag that would keep it private.
+        if tag is None or readers_of((), (tag,)).audience is not None:
+            return captured
+        return with_tag(captured, tag)
+
+
+def _tag_of(folder: Path) -> str | None:
+    vault = next((one for one in (folder, *folder.parents) if (one / _MARK).is_dir()), None)
+    return None if vault is None else nested_tag(folder.relative_to(vault).parts)
+
+
+def nested_tag(folders: Sequence[str]) -> str | None:
+    """Make a tag of folders, the outermost first; None if there are none, or no tag can be made of them."""
+    parts = []
+    for folder in folders:
+        with suppress(BadTag):
+            parts.append(clean_tag(folder))
+    with suppress(BadTag):
+        return clean_tag("/".join(parts))
+    return None
+
+
+def with_tag(captured: Captured, tag: str) -> Captured:
+    """Add a tag unless the text has it."""
+    if tag.casefold() in map(str.casefold, captured.tags):
+        return captured
+    return replace(captured, tags=(*captured.tags, tag))

@@ -1,0 +1,67 @@
+"""Items with a wider audience than their files say now. Each import reports them until they are retracted."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.places import canonical
+from pknd.social.trust.audiences import audience_label, width
+from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.sources.left_items import left_below
+from pknd.storage.store.sources.source_files import source_at, sources_below
+
+_NOBODY = "nobody"
+"""The audience of a secret that an import leaves out."""
+
+
+def left_for(left: LeftItem, people: PeopleView) -> LeftItem:
+    """Name the audiences as the user can type them."""
+    return replace(left, audience=audience_label(people, left.audience), now=audience_label(people, left.now))
+
+
+def with_too_wide(
+    db: sqlite3.Connection, summary: ImportSummary, roots: Iterable[str], people: PeopleView
+) -> ImportSummary:
+    """Add the items of earlier imports that too many people still have to a summary."""
+    left = {one.id: one for one in summary.left}
+    for root in roots:
+        for one in _left_before(db, canonical(Path(root))):
+            left.setdefault(one.id, left_for(one, people))
+    for one in _secrets(db, summary.ignored):
+        left.setdefault(one.id, left_for(one, people))
+    return replace(summary, left=tuple(left.values()))
+
+
+def _left_before(db: sqlite3.Connection, root: Path) -> Iterator[LeftItem]:
+    for item, path in left_below(db, root):
+        source = source_at(db, path)
+        was, now = _audience(db, item), None if source is None else _audience(db, source.item)
+        if was is not None and now is not None and width(now) < width(was):
+            yield LeftItem(shown(path), cid_text(item), was, now)
+
+
+def _secrets(db: sqlite3.Connection, ignored: Iterable[IgnoredFile]) -> Iterator[LeftItem]:
+    """Yield keys and passwords that were shared before imports left them out."""
+    for one in ignored:
+        if not one.secret:
+            continue
+        path = Path(one.path)
+        at = source_at(db, path)
+        for source in [at] if at is not None else sources_below(db, path):
+            was = _audience(db, source.item)
+            if was not in (None, PRIVATE):
+                yield LeftItem(shown(source.path), cid_text(source.item), was or PUBLIC, _NOBODY)
+
+
+def _audience(db: sqlite3.Connection, item: Cid) -> str | None:
+    """Return the audience of an item; None if it is not held."""
+    held = next(iter(versions(db, item)), None)
+    return None if held is None else held.record.audience or PUBLIC

@@ -1,0 +1,68 @@
+"""The long works of the control API."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.feeds import AddFeedRequest
+from pkn_protocol.control.work import (
+    FoundExport,
+    ImportRequest,
+    ImportSummary,
+    Progress,
+    VerifyRequest,
+    VerifySummary,
+)
+from pknd.formats.capture.exports.formats import is_feed_list
+from pknd.library.items.verifier import Verifier
+from pknd.storage.environment import Environment
+from pknd.transfer.feeds.service import FeedService
+from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.wide_audiences import with_too_wide
+
+
+def _feed_lists(request: ImportRequest) -> list[str]:
+    return [path for path in request.paths if is_feed_list(Path(path))]
+
+
+class LongWork:
+    def __init__(
+        self, env: Environment, importer: Importer, verifier: Verifier, feeds: FeedService | None = None
+    ) -> None:
+        self._env = env
+        self._feeds = feeds
+        self._importer = importer
+        self._verifier = verifier
+
+    async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import files and folders. Lists of feeds (OPML) are followed, and not kept as files."""
+        lists = await asyncio.to_thread(_feed_lists, request)
+        request = replace(request, paths=tuple(path for path in request.paths if path not in lists))
+        async with aclosing(self._importer.run(request)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    add = partial(
+                        with_too_wide, summary=step, roots=request.paths, people=self._importer.people
+                    )
+                    yield await self._with_feeds(await self._env.store.read(add), lists)
+                else:
+                    yield step
+
+    async def _with_feeds(self, summary: ImportSummary, lists: Sequence[str]) -> ImportSummary:
+        if self._feeds is None:
+            return summary
+        for path in lists:
+            number = await self._feeds.count_new(Path(path))
+            if not summary.dry_run:
+                await self._feeds.add(AddFeedRequest(path=path))
+            found = FoundExport(path, "List of feeds", "new feed", number)
+            summary = replace(summary, feeds=summary.feeds + number, exports=(*summary.exports, found))
+        return summary
+
+    def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
+        return self._verifier.run(request)

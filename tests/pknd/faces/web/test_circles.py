@@ -1,0 +1,39 @@
+"""Circles in the browser."""
+
+from __future__ import annotations
+
+from pkn_protocol.records.ids import did_key
+from tests.e2e.inside import Inside
+from tests.pknd.faces.web.test_pages import Browser, anna, browser, published
+from tests.pknd.storage.store.people import Person
+
+__all__ = ["anna", "browser"]
+
+
+async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, browser: Browser) -> None:
+    bruno, chiara = (did_key(Person(name).author) for name in ("Bruno", "Chiara"))
+    await anna.daemon.people.trust(bruno, petname="Bruno")
+    await anna.daemon.people.trust(chiara, petname="Chiara")
+    name = "<b> & c?"
+    status, page = await browser.send("/circles/new", name=name, person=bruno)
+    assert status == 200
+    assert name not in page
+    assert "already have a circle" in (await browser.send("/circles/new", name=name))[1]
+    assert 'value="&lt;b&gt; &amp; c?" checked' in (await browser.get("/write?to=%3Cb%3E+%26+c%3F"))[1]
+    assert 'id="to-all" checked' not in (await browser.get("/write?to=public"))[1]
+
+    _, page = await browser.send("/write", title="Sowing", text="In March.", to=name)
+    assert "can read this: you, with Bruno." in page
+    assert "Chiara" not in page
+    _, page = await browser.send("/circles/add", name=name, person=chiara)
+    assert "Sowing" in page
+    assert "reads what came after joining" in page
+    await browser.send("/circles/remove", name=name, person=bruno)
+    assert "Chiara; 1 note" in (await browser.get("/circles"))[1]
+    assert "in no circle" in (await browser.send("/circles/delete", name=name))[1]
+    status, page = await browser.send("/write", title="Late", text="It stays in the form.", to=name)
+    assert status == 422
+    assert "It stays in the form." in page
+
+    item = await published(anna, "# A letter", "Bruno")
+    assert "Only you and Bruno can read this." in (await browser.get(f"/items/{item}"))[1]

@@ -1,0 +1,64 @@
+"""Who is let in to the page."""
+
+from itertools import count
+
+from pknd.faces.web.gate import INVITATION_SECONDS, SECRET_BYTES, Gate
+
+
+class Clock:
+    seconds = 0.0
+
+    def __call__(self) -> float:
+        return self.seconds
+
+
+def gate(secret: bytes = b"s" * SECRET_BYTES, clock: Clock | None = None) -> Gate:
+    numbers = count()
+    return Gate(
+        secret, random_bytes=lambda size: next(numbers).to_bytes(size, "big"), monotonic=clock or Clock()
+    )
+
+
+def entered(page: Gate) -> str:
+    cookie = page.enter(page.invite())
+    assert cookie is not None
+    return cookie
+
+
+def test_an_invitation_opens_once() -> None:
+    page = gate()
+    token = page.invite()
+    cookie = page.enter(token)
+    assert cookie is not None
+    assert page.knows(cookie)
+    assert page.enter(token) is None
+
+
+def test_an_invitation_ends() -> None:
+    clock = Clock()
+    page = gate(clock=clock)
+    token = page.invite()
+    clock.seconds = INVITATION_SECONDS + 1
+    assert page.enter(token) is None
+
+
+def test_a_browser_stays_known_after_a_restart_until_the_secret_changes() -> None:
+    page = gate()
+    cookie = entered(page)
+    assert gate().knows(cookie)
+    assert not gate(b"t" * SECRET_BYTES).knows(cookie)
+
+
+def test_made_up_cookies_and_tokens_are_refused() -> None:
+    page = gate()
+    cookie = entered(page)
+    name, _, signature = cookie.partition(".")
+    for made_up in ("", ".", name, f"{name}.", f"x{cookie}", f"{name}.{signature[:-1]}", "ä.ö"):
+        assert not page.knows(made_up)
+    assert page.enter("") is None
+
+
+def test_each_browser_has_form_tokens_of_its_own() -> None:
+    page = gate()
+    one, other = entered(page), entered(page)
+    assert page.form_token(one) != page.form_token(other)

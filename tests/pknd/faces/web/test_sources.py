@@ -1,0 +1,57 @@
+"""Bookmarks, feeds and folders in the page, with a real site on loopback."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from pkn_protocol.control.summaries import ListFilter
+from tests.e2e.inside import Inside
+from tests.pknd.faces.web.test_pages import KEY, Browser, anna, browser
+from tests.pknd.formats.http_client.site import serving, told
+from tests.pknd.library.authoring.test_web_pages import PAGE
+from tests.pknd.transfer.feeds.texts import entry, rss
+from tests.pknd.transfer.folders.test_following import KALE, write
+
+__all__ = ["anna", "browser"]
+
+
+async def test_a_page_is_kept_listed_and_read(anna: Inside, browser: Browser) -> None:
+    status, page = await browser.send("/bookmarks", do="keep", url="ftp://127.0.0.1/", note="my words")
+    assert status == 422 and "not a web address" in page and "my words" in page
+    async with serving() as site:
+        site.answers["/"] = told(PAGE)
+        _, page = await browser.send("/bookmarks", do="keep", url=site.url("/"), note="<b>so", tags="sea")
+    assert "Tides &amp; moons" in page and "It stays private" in page and "&lt;b&gt;so" in page
+    assert "Tides" in (await browser.get("/bookmarks?tag=sea&popular=1&from=x"))[1]
+    assert "Tides" not in (await browser.get("/bookmarks?tag=land"))[1]
+    [kept] = (await anna.daemon.items.listed(ListFilter())).items
+    assert "syzygy" in (await browser.get(f"/items/{kept.item}"))[1]
+
+
+async def test_a_podcast_is_followed_played_and_left(anna: Inside, browser: Browser) -> None:
+    async with serving() as site:
+        episode = entry(1, more=f'<enclosure url="{site.url("/1.mp3")}" type="audio/mpeg"/>')
+        site.answers = {"/": told(rss(episode)), "/1.mp3": told(b"ID3\x03" + bytes(999), kind="audio/mpeg")}
+        assert "with 1 entry" in (await browser.send("/feeds", do="add", address=site.url("/")))[1]
+        [one] = (await anna.daemon.items.listed(ListFilter())).items
+        _, page = await browser.get(f"/items/{one.item}")
+        assert "Download the recording" in page and "Pass it on" in page
+        assert "<audio" in (await browser.send(f"/items/{one.item}/download"))[1]
+        site.answers.clear()
+        assert "404" in (await browser.send("/feeds", do="refresh"))[1]
+    assert site.url("/") in (await browser.get("/feeds.opml"))[1]
+    assert "Waves" not in (await browser.send("/feeds", do="remove", feed=site.url("/")))[1]
+    browser.session.cookie_jar.clear()
+    assert [(await browser.get(path))[0] for path in ("/feeds", "/feeds.opml")] == [403, 403]
+
+
+async def test_a_folder_is_followed_after_its_plan(anna: Inside, browser: Browser, tmp_path: Path) -> None:
+    notes = str(write(tmp_path / "notes", {"kale.md": KALE, "d.md": "---\ndraft: true\n---\nx", "key": KEY}))
+    assert (await browser.send("/folders", do="plan", path="notes"))[0] == 422
+    _, page = await browser.send("/folders", do="plan", path=notes, to="public")
+    assert re.findall("<summary>(.*?)<", page) == ["Only me: 1 file", "Everyone: 1 file", "Left out: 1 file"]
+    assert not (await anna.daemon.items.listed(ListFilter())).items
+    assert "2 files came in" in (await browser.send("/folders", do="follow", path=notes, to="public"))[1]
+    assert (await browser.send("/folders", do="plan", path=notes))[0] == 422
+    assert notes not in (await browser.send("/folders", do="unfollow", folder=notes))[1]

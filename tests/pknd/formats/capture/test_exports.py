@@ -1,0 +1,324 @@
+"""Exports of other programs: each is recognised by its contents, and becomes notes that read well."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import tarfile
+import zipfile
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.html_markdown import markdown_of_html, markdown_of_xhtml
+from pknd.formats.capture.exports.unfolding import Unfolding
+from tests.pknd.formats.capture import foreign_exports as made
+
+
+def unfolded(path: Path) -> Unfolding:
+    found = recognise(path)
+    assert found is not None
+    folder = path.parent / f"{path.name}-unfolded"
+    folder.mkdir()
+    out = Unfolding(folder, path.name, lambda size: None)
+    for _ in found.unfold(path, out):
+        pass
+    assert {str(one.relative_to(folder)) for one in folder.rglob("*") if one.is_file()} == set(out.keys)
+    return out
+
+
+def texts(path: Path) -> dict[str, str]:
+    """The notes of an export by their path, without the date that all have."""
+    out = unfolded(path)
+    return {
+        name: (out.folder / name).read_text().replace("created: 2023-11-14T22:13:20Z\n", "")
+        for name in sorted(out.keys)
+        if name.endswith(".md")
+    }
+
+
+def _written(text: str) -> Callable[[Path], object]:
+    return lambda path: path.write_bytes(text.encode())
+
+
+@pytest.mark.parametrize(
+    ("name", "write", "program"),
+    [
+        ("a.html", _written(made.CHROME), "Browser bookmarks"),
+        ("a.html", _written(made.FIREFOX), "Browser bookmarks"),
+        ("a.html", _written(made.SAFARI), "Browser bookmarks"),
+        ("a.txt", _written(made.LINKDING), "linkding export"),
+        ("a.html", _written(made.SHAARLI), "Shaarli export"),
+        ("a", _written(made.PINBOARD_JSON), "Pinboard export"),
+        ("a.xml", _written(made.PINBOARD_XML), "Pinboard export"),
+        ("a.csv", _written(made.POCKET_CSV), "Pocket export"),
+        ("a.html", _written(made.POCKET_HTML), "Pocket export"),
+        ("a.zip", lambda path: made.write_zip(path, {"part_000000.csv": made.POCKET_CSV}), "Pocket export"),
+        ("a.xml", made.write_evernote, "Evernote export"),
+        ("a.tar", made.write_joplin, "Joplin export"),
+        ("a.zip", made.write_notion, "Notion export"),
+        ("a.zip", lambda path: made.write_notion(path, html=True), "Notion export"),
+        ("a.zip", made.write_obsidian, "Obsidian vault"),
+        ("a.zip", lambda path: made.write_zip(path, {"a/b.md": "b", "a/c.png": "c"}), "Archive of notes"),
+    ],
+)
+def test_contents_tell_the_program(
+    tmp_path: Path, name: str, write: Callable[[Path], object], program: str
+) -> None:
+    write(tmp_path / name)
+    found = recognise(tmp_path / name)
+    assert found is not None
+    assert found.name == program
+
+
+@pytest.mark.parametrize(
+    ("name", "data"),
+    [
+        (
+            "page.html",
+            b"<!DOCTYPE html><html><title>Bookmarks</title><body><dl><dt>a</dl></body>",
+        ),
+        ("page.html", b"<p>The doctype &lt;!DOCTYPE NETSCAPE-Bookmark-file-1&gt; is old.</p>"),
+        ("note.md", b"# ENEX\n\n<en-export> is the root of Evernote's files.\n"),
+        ("note.md", b"<!DOCTYPE html> begins a page, and <en-export> an export.\n"),
+        ("data.json", b'[{"href": "https://example.org", "name": "no bookmark"}]'),
+        ("data.csv", b"title,url\nA,https://example.org\n"),
+        ("feed.xml", b'<?xml version="1.0"?><rss version="2.0"><channel></channel></rss>'),
+        ("broken.zip", b"PK\x03\x04 and no more"),
+        ("empty", b""),
+    ],
+)
+def test_ordinary_files_are_no_exports(tmp_path: Path, name: str, data: bytes) -> None:
+    (tmp_path / name).write_bytes(data)
+    assert recognise(tmp_path / name) is None
+
+
+def test_ordinary_archives_are_no_exports(tmp_path: Path) -> None:
+    path = tmp_path / "a.zip"
+    for entries in (
+        {"README.md": "Read me", "src/main.py": "print()"},
+        {"../odd.txt": "x"},
+        {"word/document.xml": "<w/>", "[Content_Types].xml": "<t/>"},
+        {"table.csv": "a,b\n1,2\n"},
+        {"photo.jpg": "x"},
+    ):
+        made.write_zip(path, entries)
+        assert recognise(path) is None
+    with tarfile.open(path, "w") as archive:
+        archive.addfile(tarfile.TarInfo("notes.md"), io.BytesIO(b""))
+    assert recognise(path) is None
+
+
+def test_folders_of_a_browser_become_nested_tags(tmp_path: Path) -> None:
+    path = tmp_path / "bookmarks.html"
+    path.write_text(made.CHROME)
+    assert texts(path) == {
+        "A & b.md": '---\ntitle: "A & b"\nurl: "https://example.org/one"\n---\n\n',
+        "Last.md": '---\ntitle: "Last"\ncreated: 2023-11-14T22:13:23Z\nurl: "https://example.org/last"\n---\n\n',
+        "Onion's soup.md": '---\ntitle: "Onion\'s soup"\ncreated: 2023-11-14T22:13:22Z\n'
+        'tags: ["Cooking/Soup"]\nurl: "https://example.org/onion"\n---\n\n',
+    }
+
+
+def test_firefox_and_safari_have_marks_of_their_own(tmp_path: Path) -> None:
+    (tmp_path / "firefox.html").write_text(made.FIREFOX)
+    (tmp_path / "safari.html").write_text(made.SAFARI)
+    firefox, safari = texts(tmp_path / "firefox.html"), texts(tmp_path / "safari.html")
+    assert firefox["R.md"].endswith(
+        'tags: ["jazz", "late night", "Radio"]\nurl: "https://example.org/r?q=%s"\naliases: ["r"]\n---\n'
+        "Every evening\n"
+    )
+    assert set(firefox) == {"R.md", "Other.md"}
+    assert "tags" not in firefox["Other.md"] + safari["Apple.md"]
+    assert 'tags: ["to-read"]' in safari["Later.md"]
+    assert 'tags: ["Maps"]' in safari["Map.md"]
+
+
+def test_services_keep_notes_and_what_is_private(tmp_path: Path) -> None:
+    for name, text in {
+        "linkding": made.LINKDING,
+        "shaarli": made.SHAARLI,
+        "json": made.PINBOARD_JSON,
+        "xml": made.PINBOARD_XML,
+    }.items():
+        (tmp_path / name).write_bytes(text.encode())
+    linkding, shaarli = texts(tmp_path / "linkding"), texts(tmp_path / "shaarli")
+    assert linkding["Mine.md"] == (
+        '---\ntitle: "Mine"\ntags: ["a", "b", "to-read"]\nurl: "https://example.org/mine"\n'
+        'private: "1"\n---\nAbout it\n\n**Own** notes\n'
+    )
+    assert "private" not in linkding["Ours.md"] + shaarli["Told.md"]
+    assert shaarli["Kept.md"].endswith('private: "1"\n---\nSharp & light\n')
+    pinboard = texts(tmp_path / "json")
+    assert pinboard == texts(tmp_path / "xml")
+    assert pinboard["Pin.md"] == (
+        '---\ntitle: "Pin"\ncreated: 2014-06-14T15:51:42Z\ntags: ["reading", "android", "to-read"]\n'
+        'url: "https://example.org/pin"\nshared: "no"\n---\nWords\n'
+    )
+
+
+def test_pocket(tmp_path: Path) -> None:
+    made.write_zip(tmp_path / "new.zip", {"part_000000.csv": made.POCKET_CSV})
+    (tmp_path / "old.html").write_text(made.POCKET_HTML)
+    new, old = texts(tmp_path / "new.zip"), texts(tmp_path / "old.html")
+    assert 'tags: ["food", "late night", "to-read"]' in new["Salt, fat.md"]
+    assert 'tags: ["food", "to-read"]' in old["Salt.md"]
+    assert "tags" not in new["Read.md"] + old["Read.md"]
+
+
+def test_evernote(tmp_path: Path) -> None:
+    made.write_evernote(tmp_path / "Kitchen (2).enex")
+    found = texts(tmp_path / "Kitchen (2).enex")
+    assert found["Kitchen/Bread & butter.md"] == (
+        '---\ntitle: "Bread & butter"\ncreated: 2024-01-02T03:04:05Z\ntags: ["baking"]\n'
+        'url: "https://example.org/bread"\nkind: note\n---\n'
+        "Flour, **water**, salt  \nand time\n\n## Steps\n\n1. Mix\n2. Bake\n   - at 240\n"
+        "- [x] Yeast\n- [ ] Salt\n- [x] Bowl\n\n![loaf.png](attachments/loaf.png)  \nSee [[Onion soup]]\n\n"
+        "[book.pdf](attachments/book.pdf)\n"
+    )
+    assert found["Kitchen/Onion soup.md"].endswith("---\nOnions\n\n- [x] Buy onions\n")
+    attachments = tmp_path / "Kitchen (2).enex-unfolded" / "Kitchen" / "attachments"
+    assert (attachments / "loaf.png").read_bytes() == made.PICTURE
+    assert (attachments / "book.pdf").read_bytes() == made.LARGE
+
+
+def test_evernote_notes_keep_their_keys(tmp_path: Path) -> None:
+    second = "20240102T030405Z"
+    notes = [made.enex_note(title, "x", second) for title in ("A", "B")]
+    (tmp_path / "N.enex").write_text(made.enex(*notes, made.enex_note("C", "x", "20250102T030405Z")))
+    before = unfolded(tmp_path / "N.enex").keys
+    later = tmp_path / "later"
+    later.mkdir()
+    (later / "N.enex").write_text(
+        made.enex(made.enex_note("Renamed", "y", "20250102T030405Z"), *reversed(notes))
+    )
+    after = unfolded(later / "N.enex").keys
+    assert after["N/Renamed.md"] == before["N/C.md"]
+    assert (after["N/A.md"], after["N/B.md"]) == (before["N/A.md"], before["N/B.md"])
+    assert len(set(before.values())) == 3
+
+
+def test_joplin(tmp_path: Path) -> None:
+    made.write_joplin(tmp_path / "all.jex")
+    found = texts(tmp_path / "all.jex")
+    assert set(found) == {
+        "Travel/Trip to Oslo.md",
+        "Travel/Pack bags.md",
+        "Travel/Norway/Train times.md",
+        "Travel/Norway/Clip.md",
+    }
+    assert found["Travel/Trip to Oslo.md"] == (
+        '---\ntitle: "Trip to Oslo"\ncreated: 2024-01-02T03:04:05Z\ntags: ["summer"]\n---\n'
+        "By [train](Norway/Train%20times.md).\n\n![map](../attachments/map.png)\n\n- [x] tickets\n"
+    )
+    assert found["Travel/Pack bags.md"].endswith("---\n- [x] Pack bags\n")
+    assert found["Travel/Norway/Clip.md"].endswith("---\n## Fjords\n\nAre *deep*\n")
+    assert (tmp_path / "all.jex-unfolded/attachments/map.png").read_bytes() == made.PICTURE
+
+
+def test_notion(tmp_path: Path) -> None:
+    made.write_notion(tmp_path / "markdown.zip")
+    made.write_notion(tmp_path / "html.zip", html=True)
+    markdown, html = texts(tmp_path / "markdown.zip"), texts(tmp_path / "html.zip")
+    begin = (
+        "# Plans\n\nCreated: March 5, 2024 10:00 AM\nTags: a, b\n\n- [x] Paint\n\n"
+        "See [Sub page](Plans/Sub%20page.md)\n"
+    )
+    assert markdown["Plans.md"] == f"{begin}\n![pic](Plans/pic.png)\n"
+    assert html["Plans.md"] == begin
+    assert set(markdown) == set(html) == {"Plans.md", "Plans/Sub page.md"}
+    assert (tmp_path / "markdown.zip-unfolded/Tasks.csv").read_text() == "Name,Done\nx,Yes\ny,No\n"
+
+
+def test_html_becomes_markdown() -> None:
+    table = "<table><tr><th>a</th><th>b|c</th></tr><tr><td>1</td><td><p>2</p><p>3</p></td></tr></table>"
+    assert markdown_of_html(table) == "| a | b\\|c |\n| --- | --- |\n| 1 | 2<br>3 |"
+    assert markdown_of_html("<p>2 * 3 = 6, *a* [b](c) &lt;d&gt; snake_case</p>") == (
+        "2 * 3 = 6, \\*a* \\[b](c) \\<d> snake_case"
+    )
+    assert (
+        markdown_of_html("<p><b> bold </b>and <i></i><a href='x y'>link</a></p>")
+        == "**bold** and [link](<x y>)"
+    )
+    assert markdown_of_html("<pre>a\n  b</pre><blockquote><p>c</p></blockquote>") == "```\na\n  b\n```\n\n> c"
+    assert markdown_of_html("<div>" * 5000 + "deep") == "deep"
+
+
+class TestHostile:
+    """Each is refused with a clear line, and nothing is left half written elsewhere."""
+
+    def refused(self, path: Path) -> str:
+        with pytest.raises(CaptureError) as error:
+            unfolded(path)
+        return error.value.message
+
+    def test_paths_out_of_the_folder(self, tmp_path: Path) -> None:
+        path = tmp_path / "a.zip"
+        made.write_zip(path, {"a.md": "a", "../../b.md": "b"})
+        assert self.refused(path) == "a.zip has an entry outside its folder: '../../b.md'"
+        assert not (tmp_path.parent / "b.md").exists()
+
+    def test_names_in_other_exports_are_only_names(self, tmp_path: Path) -> None:
+        path = tmp_path / "N.enex"
+        note = made.enex_note("../../up", "x", after=made.enex_resource(b"x", "text/plain", "/etc/../passwd"))
+        path.write_text(made.enex(note))
+        assert set(unfolded(path).keys) == {"N/-..-up.md", "N/attachments/-etc-..-passwd"}
+
+    def test_an_archive_without_end(self, tmp_path: Path) -> None:
+        path = tmp_path / "a.zip"
+        with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
+            archive.writestr("a.md", "a")
+            with archive.open("b.md", "w") as file:
+                for _ in range(300):
+                    file.write(bytes(1024 * 1024))
+        assert "times its size" in self.refused(path)
+
+    def test_entities(self, tmp_path: Path) -> None:
+        path = tmp_path / "N.enex"
+        bomb = '<!DOCTYPE en-export [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;&a;">]>'
+        path.write_text(f"{bomb}<en-export><note><title>&b;</title></note></en-export>")
+        assert "declares entities" in self.refused(path)
+        inner = '<!DOCTYPE en-note [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]><en-note>x&nbsp;&b; y</en-note>'
+        assert "aaaa" not in markdown_of_xhtml(inner)
+
+    def test_an_external_entity_is_not_read(self, tmp_path: Path) -> None:
+        (tmp_path / "secret").write_text("secret")
+        source = f'<!DOCTYPE a [<!ENTITY x SYSTEM "file://{tmp_path}/secret">]><en-note>&x;</en-note>'
+        assert "secret" not in markdown_of_xhtml(source)
+
+    def test_a_full_volume_is_noticed_while_writing(self, tmp_path: Path) -> None:
+        made.write_evernote(tmp_path / "N.enex")
+        found = recognise(tmp_path / "N.enex")
+
+        def full(size: int) -> None:
+            raise DomainError("no-room", "full")
+
+        assert found is not None
+        with pytest.raises(DomainError, match="full"):
+            list(found.unfold(tmp_path / "N.enex", Unfolding(tmp_path, "N.enex", full)))
+
+    def test_a_cut_file_gives_what_stands_before(self, tmp_path: Path) -> None:
+        made.write_evernote(tmp_path / "N.enex")
+        os.truncate(tmp_path / "N.enex", (tmp_path / "N.enex").stat().st_size - 400)
+        out = unfolded(tmp_path / "N.enex")
+        assert (out.notes, len(out.problems)) == (1, 1)
+
+
+@pytest.mark.parametrize(("separator", "encoding"), [(";", "cp1252"), ("\t", "utf-16"), (", ", "utf-8")])
+def test_a_table_that_a_spreadsheet_saved(tmp_path: Path, separator: str, encoding: str) -> None:
+    rows = ['"Title"|URL|time_added|status', "Käse und Brötchen|https://example.org/|1|archive", "|||"]
+    (tmp_path / "a.csv").write_bytes("\r".join(rows).replace("|", separator).encode(encoding))
+    out = unfolded(tmp_path / "a.csv")
+    assert (list(out.keys), out.remarks) == (["Käse und Brötchen.md"], [])
+
+
+def test_a_private_address_stays_private_and_titles_stay_whole(tmp_path: Path) -> None:
+    title = "Router 👩\u200d🔧"
+    (tmp_path / "a").write_text(json.dumps([{"description": title, "extended": "", "href": "http://nas/"}]))
+    [text] = texts(tmp_path / "a").values()
+    assert title in text and 'private: "true"' in text

@@ -1,0 +1,63 @@
+"""Texts that say in an unusual way that they are not for everybody."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import pytest
+
+from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.front_matter import FRONT_MATTER_CHARS
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "---\ndraft:true\n---\ntext",
+        '{"draft": true,}\n\ntext',
+        '{\n  "title": "x",\n  "publish": false,\n}\n\ntext',
+        "---\nvisibility: not public\n---\ntext",
+        "---\nstatus: not published\n---\ntext",
+        "---\ntags: [private/diary]\n---\ntext",
+        "text\n\n#status/draft",
+        "---\nimage: |\n" + "  abcdefg\n" * (FRONT_MATTER_CHARS // 8) + "draft: true\n---\ntext",
+    ],
+    ids=("no space", "JSON", "lines of JSON", "visibility", "status", "nested tag", "in the text", "long"),
+)
+def test_a_text_that_is_held_back_in_an_unusual_way_is_private(text: str, tmp_path: Path) -> None:
+    path = tmp_path / "note.md"
+    path.write_text(text)
+    assert capture_file(path).audience == "private"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '{"draft": false,}\n\ntext',
+        "---\nvisibility: public\n---\ntext",
+        "---\nstatus: no longer maintained\n---\ntext",
+        "---\n\nA rule, and prose: all of it\n\n---\ntext",
+        "text\n\n#status/done",
+    ],
+)
+def test_other_texts_are_not_held_back(text: str, tmp_path: Path) -> None:
+    path = tmp_path / "note.md"
+    path.write_text(text)
+    assert capture_file(path).audience is None
+
+
+@pytest.mark.parametrize("text", ["_" * 100_000, ("](a " + " " * 900 + ")") * 300], ids=("line", "spaces"))
+def test_long_lines_of_one_sign_are_read_at_once(text: str, tmp_path: Path) -> None:
+    path = tmp_path / "form.md"
+    path.write_text(text)
+    began = time.process_time()
+    capture_file(path)
+    assert time.process_time() - began < 2
+
+
+def test_a_link_to_a_draft_is_as_private_as_the_draft(tmp_path: Path) -> None:
+    (tmp_path / "_drafts").mkdir()
+    (tmp_path / "_drafts" / "plan.md").write_text("text")
+    (tmp_path / "plan.md").symlink_to("_drafts/plan.md")
+    assert capture_file(tmp_path / "plan.md").audience == "private"

@@ -1,0 +1,255 @@
+"""Pictures and films lose the place where they were taken, and nothing that one sees."""
+
+from __future__ import annotations
+
+import os
+import struct
+import subprocess
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from PIL import Image, ImageCms, ImageOps, TiffImagePlugin
+
+from pknd.formats.capture.changes import joined, reader_of
+from pknd.formats.capture.traces import cleaned, tells_place, without_traces
+
+MAKER = "Kamerabau AG"
+NORTH_OF = (52.0, 31.0, 12.5)
+SIDEWAYS = 6
+PLACE = 0x8825
+LOCATION = "+52.5200+013.4050/"
+KINDS = ("JPEG", "PNG", "WEBP", "AVIF", "TIFF")
+
+
+def photo(kind: str, *, turned: int = 1, size: tuple[int, int] = (64, 40)) -> bytes:
+    picture = Image.effect_noise(size, 80).convert("RGB")
+    exif = picture.getexif()
+    exif[0x010F] = MAKER
+    exif[0x0112] = turned
+    place = exif.get_ifd(PLACE)
+    place[1], place[2] = "N", NORTH_OF
+    written = BytesIO()
+    if kind == "TIFF":
+        fields = TiffImagePlugin.ImageFileDirectory_v2()
+        fields[0x010F] = MAKER
+        fields[PLACE] = {1: "N", 2: NORTH_OF}
+        picture.save(written, kind, tiffinfo=fields)
+        return written.getvalue()
+    profile = ImageCms.ImageCmsProfile(ImageCms.createProfile("sRGB")).tobytes()
+    picture.save(written, kind, exif=exif, icc_profile=profile)
+    return written.getvalue()
+
+
+@pytest.mark.parametrize("kind", ["JPEG", "PNG", "WEBP"])
+def test_place_and_camera_are_gone_and_the_picture_is_the_same(kind: str) -> None:
+    data = photo(kind)
+    assert MAKER.encode() in data
+    clean = without_traces(data)
+    assert MAKER.encode() not in clean
+    before, after = Image.open(BytesIO(data)), Image.open(BytesIO(clean))
+    assert not after.getexif().get_ifd(PLACE)
+    assert after.tobytes() == before.tobytes()
+    assert after.info["icc_profile"] == before.info["icc_profile"]
+
+
+@pytest.mark.parametrize("kind", ["JPEG", "PNG"])
+def test_which_way_is_up_stays(kind: str) -> None:
+    clean = Image.open(BytesIO(without_traces(photo(kind, turned=SIDEWAYS))))
+    assert clean.getexif()[0x0112] == SIDEWAYS
+    upright = ImageOps.exif_transpose(clean)
+    assert upright.size == (40, 64)
+
+
+@pytest.mark.parametrize("kind", ["AVIF", "TIFF"])
+def test_the_place_is_blanked_where_parts_cannot_be_left_out(kind: str) -> None:
+    data = photo(kind)
+    before = Image.open(BytesIO(data))
+    assert before.getexif().get_ifd(PLACE)[2] == NORTH_OF
+    clean = without_traces(data)
+    after = Image.open(BytesIO(clean))
+    assert len(clean) == len(data)
+    assert not after.getexif().get_ifd(PLACE)
+    assert after.tobytes() == before.tobytes()
+    assert (MAKER.encode() in clean) is (kind == "TIFF")
+
+
+def test_city_and_street_are_blanked_in_a_tiff() -> None:
+    fields = TiffImagePlugin.ImageFileDirectory_v2()
+    street = b"12 Harbour Street, Rostock"
+    for tag in (0x02BC, 0x83BB, 0x8649):
+        fields[tag] = street
+        fields.tagtype[tag] = 7
+    written = BytesIO()
+    Image.effect_noise((64, 40), 80).save(written, "TIFF", tiffinfo=fields)
+    assert written.getvalue().count(street) == 3
+    clean = without_traces(written.getvalue())
+    assert street not in clean
+    assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
+
+
+def test_the_preview_in_a_raw_picture_loses_its_metadata() -> None:
+    fields = TiffImagePlugin.ImageFileDirectory_v2()
+    preview = photo("JPEG", turned=SIDEWAYS)
+    fields[0x002E] = preview
+    fields.tagtype[0x002E] = 7
+    written = BytesIO()
+    Image.effect_noise((64, 40), 80).save(written, "TIFF", tiffinfo=fields)
+    data = written.getvalue().replace(b"II*\0", b"IIU\0", 1)
+    clean = without_traces(data)
+    at = data.index(preview)
+    assert MAKER.encode() not in clean
+    assert clean[:at] + clean[at + len(preview) :] == data[:at] + data[at + len(preview) :]
+    shown = Image.open(BytesIO(clean[at : at + len(preview)]))
+    assert shown.tobytes() == Image.open(BytesIO(preview)).tobytes()
+    assert shown.getexif()[0x0112] == SIDEWAYS
+
+
+def tags_of(film: Path) -> str:
+    asked = ["ffprobe", "-loglevel", "error", "-show_entries", "format_tags", str(film)]
+    return str(subprocess.run(asked, check=True, capture_output=True, text=True).stdout)
+
+
+@pytest.mark.needs("ffmpeg")
+@pytest.mark.parametrize("kind", ["mp4", "mov"])
+def test_a_film_keeps_its_title_and_loses_its_place(kind: str, tmp_path: Path) -> None:
+    path = tmp_path / f"film.{kind}"
+    said = [
+        "-metadata",
+        f"location={LOCATION}",
+        "-metadata",
+        "title=Harbour",
+        "-movflags",
+        "use_metadata_tags",
+    ]
+    source = ["-f", "lavfi", "-i", "testsrc2=duration=1:size=64x48:rate=5"]
+    subprocess.run(
+        ["ffmpeg", "-loglevel", "error", *source, *said[: None if kind == "mov" else 4], str(path)],
+        check=True,
+    )
+    data = path.read_bytes()
+    assert "+52.5" in tags_of(path)
+    clean = without_traces(data)
+    path.write_bytes(clean)
+    assert "+52.5" not in tags_of(path)
+    assert ("Harbour" in tags_of(path)) is (kind == "mp4")
+    frames = []
+    for film in (data, clean):
+        path.write_bytes(film)
+        shown = ["ffmpeg", "-loglevel", "error", "-i", str(path), "-f", "framemd5", "-"]
+        frames.append(subprocess.run(shown, check=True, capture_output=True).stdout)
+    assert frames[0] == frames[1]
+
+
+def box(kind: bytes, *parts: bytes) -> bytes:
+    content = b"".join(parts)
+    return struct.pack(">I4s", len(content) + 8, kind) + content
+
+
+def numbers(*values: int) -> bytes:
+    return struct.pack(f">{len(values)}I", *values)
+
+
+def telemetry(places: list[int], length: int) -> bytes:
+    """A track with a sample at each place, as action cameras write where they are."""
+    table = box(
+        b"stbl",
+        box(b"stsz", numbers(0, length, len(places))),
+        box(b"stsc", numbers(0, 1, 1, 1, 1)),
+        box(b"stco", numbers(0, len(places), *places)),
+    )
+    handler = box(b"hdlr", numbers(0, 0), b"meta", bytes(13))
+    return box(b"trak", box(b"mdia", handler, box(b"minf", table)))
+
+
+def test_the_way_of_an_action_camera_is_blanked() -> None:
+    fix = LOCATION.encode()
+    head = box(b"ftyp", b"mp41", bytes(4))
+    samples = box(b"mdat", b"frame", fix, b"frame", fix, b"frame")
+    places = [(head + samples).index(fix), (head + samples).rindex(fix)]
+    clean = without_traces(head + samples + box(b"moov", telemetry(places, len(fix))))
+    assert clean.startswith(head + samples.replace(fix, bytes(len(fix))))
+    assert b"trak" not in clean
+    in_fragments = head + box(b"moov", telemetry([], 0), box(b"mvex")) + samples
+    assert not cleaned(reader_of(in_fragments), len(in_fragments)).is_sure
+
+
+def test_the_notes_of_a_camera_beside_a_film_are_blanked() -> None:
+    note = box(b"meta", bytes(4), box(b"hdlr", bytes(8), b"nrtm"), box(b"xml ", b"<Place/>"))
+    film = box(b"ftyp", b"XAVC", bytes(4)) + box(b"mdat", b"frame") + note
+    clean = without_traces(film)
+    assert (len(clean), b"frame" in clean, b"Place" in clean) == (len(film), True, False)
+
+
+def test_the_film_in_a_motion_photo_is_blanked() -> None:
+    motion = photo("AVIF") + box(b"mpvd", b"ftypmp42 and a place")
+    clean = without_traces(motion)
+    assert b"a place" not in clean
+    assert Image.open(BytesIO(clean)).tobytes() == Image.open(BytesIO(motion)).tobytes()
+
+
+@pytest.mark.parametrize("kind", ["JPEG", "PNG", "WEBP"])
+def test_a_picture_that_is_cut_off_loses_its_place_all_the_same(kind: str) -> None:
+    whole = photo(kind)
+    # Some formats tell the place at their end.
+    after = whole.index(MAKER.encode()) + len(MAKER)
+    for size in (after, len(whole) - 12, len(whole) - 4):
+        assert MAKER.encode() in whole[:size]
+        assert MAKER.encode() not in without_traces(whole[:size])
+
+
+def test_a_stray_byte_between_the_parts_of_a_picture_keeps_no_place() -> None:
+    whole = photo("JPEG")
+    at = whole.index(b"\xff\xe1")
+    damaged = whole[:at] + b"\0" + whole[at:]
+    clean = without_traces(damaged)
+    assert MAKER.encode() not in clean
+    assert Image.open(BytesIO(clean)).tobytes() == Image.open(BytesIO(damaged)).tobytes()
+
+
+def test_a_jpeg_xl_picture_loses_its_metadata() -> None:
+    head = box(b"JXL ", b"\r\n\x87\n") + box(b"ftyp", b"jxl ", bytes(4), b"jxl ")
+    told = box(b"Exif", bytes(4), MAKER.encode()) + box(b"brob", b"xml ", MAKER.encode())
+    code = box(b"jxlc", b"\xff\ncode")
+    assert without_traces(head + told + code) == head + code
+
+
+def test_what_cannot_be_cleaned_is_told() -> None:
+    for data in (b"FUJIFILMCCD-RAW 0201", b"RIFF\0\0\0\0WEBPVP8X", photo("AVIF")[:200]):
+        assert tells_place(reader_of(data), len(data))
+    assert cleaned(reader_of(b"text"), 4).is_sure
+
+
+def test_pieces_are_read_as_one_file() -> None:
+    data = os.urandom(50)
+    assert (
+        joined([(3, 10), b"new", 4, (20, 50)], reader_of(data)) == data[3:10] + b"new" + bytes(4) + data[20:]
+    )
+
+
+def test_a_film_behind_a_photo_is_left_out() -> None:
+    assert b"ftypmp42 and a place" not in without_traces(photo("JPEG") + b"\0\0\0\x18ftypmp42 and a place")
+
+
+def test_what_is_no_picture_stays() -> None:
+    for data in (
+        b"",
+        b"text",
+        b"\xff\xd8",
+        b"\x89PNG\r\n\x1a\n",
+        b"\x89PNG\r\n\x1a\n" + bytes(range(200)),
+        b"RIFF\0\0\0\0WEBPVP8X",
+    ):
+        assert without_traces(data) == data
+
+
+@given(st.integers(0, 4000), st.binary(max_size=8), st.sampled_from(KINDS))
+def test_damaged_pictures_do_no_harm(at: int, damage: bytes, kind: str) -> None:
+    data = PHOTOS[kind]
+    without_traces(data[:at] + damage + data[at + len(damage) :])
+    without_traces(data[:at])
+
+
+PHOTOS = {kind: photo(kind) for kind in KINDS}

@@ -1,0 +1,162 @@
+"""Bookmarks with their pages, from a real web server on loopback."""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+from pathlib import Path
+
+from pkn_protocol.control.bookmarks import BookmarkFilter
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.query import Hit, QueryRequest
+from pkn_protocol.records.ids import did_key
+from pknd.daemon import Daemon
+from tests.e2e.inside import Inside, until_so
+from tests.pknd.formats.http_client.site import redirect, serving, told
+from tests.pknd.formats.media.files import pdf
+from tests.pknd.library.authoring.test_pages import friends, reaches, seen
+
+FILLER = "".join(
+    f"<p>On day {day} the water rises twice, and falls twice in the harbour.</p>" for day in range(12)
+)
+PAGE = f"""<!doctype html><title>Tides &amp; moons</title><script>tracker()</script>
+<nav><a href="/shop">Merchandise</a></nav>
+<article><h1>Tides &amp; moons</h1>{FILLER}<p>A syzygy brings the highest flood to the café.</p></article>
+<footer>Imprint</footer>""".encode()
+TITLE = "Tides & moons"
+
+
+async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
+    return [update async for update in daemon.queries.query(QueryRequest(query=words))][-1].result.hits
+
+
+async def finds(daemon: Daemon, words: str, *titles: str) -> None:
+    async def found() -> list[str]:
+        return sorted(hit.title for hit in await hits(daemon, words))
+
+    await until_so(f"the results for {words}", found, sorted(titles))
+
+
+async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
+    return await daemon.items.publish(PublishRequest(url=url, audience=audience, text=note, fetch=True))
+
+
+def holds(home: Path, words: bytes) -> bool:
+    return any(words in path.read_bytes() for path in home.glob("pkn.db*") if not path.name.endswith("shm"))
+
+
+async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(tmp_path: Path) -> None:
+    async with serving() as site, friends(tmp_path) as (ann, ben):
+        site.answers |= {"/old": redirect("/t"), "/t": told(PAGE)}
+        kept = await keep(ann, site.url("/old"), "trusted", "for the regatta")
+        assert (kept.title, kept.warnings) == (TITLE, ())
+        [own] = await hits(ann, '"syzygy brings"')
+        assert own.confirmed and "syzygy" in (own.passage or "")
+        assert not await hits(ann, '"brings syzygy"') and not await hits(ann, "merchandise tracker imprint")
+
+        await reaches(ben, kept)
+        shown = await seen(ben, kept.id)
+        assert (shown.text, shown.page_text) == ("for the regatta", None)
+        assert shown.excerpt.startswith("On day 0") and len(shown.excerpt) <= 300
+        for words in ("syzygy", '"syzygy brings"', "regatta"):
+            [hit] = await hits(ben, words)
+            assert "syzygy" not in (hit.passage or "")
+
+        await ann.items.edit(kept.item, EditRequest(title="Floods", text="for the race"))
+        for one in (ann, ben):
+            await finds(one, "syzygy", "Floods")
+        assert not ben.people.view.doubted
+    assert holds(tmp_path / "ann", b"syzygy") and not holds(tmp_path / "ben", b"syzygy")
+
+
+async def test_the_words_count_only_within_the_horizon(tmp_path: Path) -> None:
+    async with serving() as site, friends(tmp_path) as (ann, ben):
+        site.answers["/t"] = told(PAGE)
+        await keep(ann, site.url("/t"), "public")
+        await finds(ben, "syzygy", TITLE)
+        await ben.people.untrust("Ann")
+        await finds(ben, "syzygy")
+        await finds(ben, "moons", TITLE)
+        assert (await ben.items.bookmarks(BookmarkFilter())).total == 0
+        await ben.people.trust(did_key(ann.people.view.me), petname="Ann")
+        await finds(ben, "syzygy", TITLE)
+
+
+async def test_a_page_is_saved_later_changes_vanishes_and_is_retracted(tmp_path: Path) -> None:
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        url = site.url("/t")
+        site.answers["/t"] = site.answers["/shared"] = told(PAGE)
+        first = await ann.items.publish(PublishRequest(url=url, tags=("sea",)))
+        assert first.audience == "private" and "private network" in first.warnings[0] and not site.requests
+        later = await keep(ann, url)
+        assert (later.item, later.title) == (first.item, TITLE)
+        assert (await keep(ann, url)).unchanged
+        site.answers["/t"] = told(PAGE.replace(b"syzygy", b"perigee"))
+        await keep(ann, url)
+        del site.answers["/t"]
+        assert "404" in (await keep(ann, url, note="it has gone")).warnings[0]
+        await finds(ann, "perigee tag:sea", TITLE)
+        await finds(ann, "syzygy")
+        await ann.items.retract(first.item)
+
+        await ann.items.publish(PublishRequest(url=site.url("/shared"), audience="public"))
+        unasked = await keep(ann, site.url("/shared"))
+        assert unasked.unchanged and "left out" in unasked.warnings[0]
+    assert not holds(tmp_path / "ann", b"perigee")
+
+
+async def test_odd_and_hostile_pages_still_give_a_bookmark(tmp_path: Path) -> None:
+    async def endless(writer: asyncio.StreamWriter) -> None:
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n")
+        for _ in range(1000):
+            writer.write(b"x" * 65536)
+            await writer.drain()
+
+    readable = {
+        "/said-latin": (told(PAGE, kind="text/html; charset=iso-8859-1"), "café"),
+        "/is-latin": (told(PAGE.decode().encode("cp1252")), "café"),
+        "/xhtml": (
+            told(b'<?xml version="1.0" encoding="utf-8"?>' + PAGE, kind="application/xhtml+xml"),
+            "café",
+        ),
+        "/links": (told(b"<nav><a href=/a>Knots</a></nav>"), "Knots"),
+        "/text": (told(b"neap\0 tides", kind="text/plain"), "neap tides"),
+        "/paper": (told(pdf("Amphidromic points"), kind="application/pdf"), "Amphidromic"),
+    }
+    unreadable = {
+        "/bomb": (told(gzip.compress(bytes(30_000_000), 1), "Content-Encoding: gzip"), "more than"),
+        "/nested": (told(b"<div>" * 2_000_000), "no readable text"),
+        "/empty": (told(b""), "no readable text"),
+        "/film": (told(b"x", kind="video/mp4"), "video/mp4"),
+        "/round": (redirect("/round"), "too often"),
+    }
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/endless"] = endless
+        assert "more than" in (await keep(ann, site.url("/endless"))).warnings[0]
+        for path, (answer, words) in unreadable.items():
+            site.answers[path] = answer
+            assert words in (await keep(ann, site.url(path))).warnings[0]
+        for path, (answer, words) in readable.items():
+            site.answers[path] = answer
+            assert words in ((await seen(ann, (await keep(ann, site.url(path))).id)).page_text or ""), path
+
+
+async def test_an_address_of_several_people_shows_once(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        for who, url, tag, note in (
+            (ann, "https://example.org/knots", "sea/rope", "read later"),
+            (ben, "http://www.example.org/knots/?utm_source=x", "climbing", "the bowline"),
+            (ann, "https://example.org/bread", "food", "read later"),
+        ):
+            kept = await who.items.publish(PublishRequest(url=url, tags=(tag,), text=note, audience="public"))
+            await reaches(ben, kept)
+            await seen(ben, kept.id)
+        bread, knots = (await ben.items.bookmarks(BookmarkFilter())).bookmarks
+        assert [(one.author_name, one.tags, one.note) for one in knots.kept_by] == [
+            ("Ben", ("climbing",), "the bowline"),
+            ("Ann", ("sea/rope",), "read later"),
+        ]
+        assert (await ben.items.bookmarks(BookmarkFilter(popular=True))).bookmarks == (knots, bread)
+        assert (await ben.items.bookmarks(BookmarkFilter(tags=("sea",)))).bookmarks == (knots,)
+        assert len(await hits(ann, "knots")) == 1
+        assert len(await hits(ben, "later")) == 2

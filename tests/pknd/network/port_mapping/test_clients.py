@@ -1,0 +1,126 @@
+"""The three clients with routers that answer wrongly. A real router is in tests/e2e/test_port_mapping.py."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import random
+import socket
+from collections.abc import AsyncIterator, Callable
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+from async_upnp_client.const import HttpRequest
+
+from pknd.network.port_mapping.datagrams import NatPmp, Pcp
+from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, Route, gateway_of_bsd, gateway_of_linux
+from pknd.network.port_mapping.upnp import RouterRequester
+
+HERE = Route("127.0.0.1", "127.0.0.1")
+NONCE = b"twelve bytes"
+
+
+@contextlib.asynccontextmanager
+async def router(answer: Callable[[bytes], bytes | None]) -> AsyncIterator[int]:
+    loop = asyncio.get_running_loop()
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+        udp.bind(("127.0.0.1", 0))
+
+        def serve() -> None:
+            request, sender = udp.recvfrom(2000)
+            if (reply := answer(request)) is not None:
+                udp.sendto(reply, sender)
+
+        loop.add_reader(udp, serve)
+        try:
+            yield udp.getsockname()[1]
+        finally:
+            loop.remove_reader(udp)
+
+
+def granted(request: bytes) -> bytes:
+    return b"\x02\x81\0\0" + request[4:8] + bytes(16) + request[24:56] + bytes((203, 0, 113, 9))
+
+
+async def test_a_lost_request_is_sent_again() -> None:
+    heard = iter((False, True, True))
+    async with router(lambda request: granted(request) if next(heard) else None) as port:
+        assert await Pcp(HERE, 7867, NONCE, port).open(7900) == Lease("203.0.113.9", 7900, 3600)
+
+
+async def test_a_reply_to_another_request_is_not_believed() -> None:
+    async with router(lambda request: granted(request).replace(NONCE, bytes(12))) as port:
+        with pytest.raises(NoAnswer):
+            await Pcp(HERE, 7867, NONCE, port).open(7867)
+
+
+async def test_an_older_protocol_is_told_from_a_refusal() -> None:
+    async with router(lambda one: bytes((0, one[1] | 0x80, 0, 1 if one[0] else 2)) + bytes(4)) as port:
+        with pytest.raises(NoAnswer):
+            await Pcp(HERE, 7867, NONCE, port).open(7867)
+        with pytest.raises(Refused):
+            await NatPmp(HERE, 7867, port).open(7867)
+
+
+async def test_any_reply_is_a_lease_or_one_of_two_errors() -> None:
+    chance, outcomes = random.Random(1), set[type]()
+
+    def answer(request: bytes) -> bytes:
+        head = bytes((request[0], request[1] | 0x80, 0, chance.choice((0, 0, 1, 8))))
+        return (head + chance.randbytes(20) + NONCE + chance.randbytes(40))[: chance.randrange(76)]
+
+    async with router(answer) as port:
+        for client in (Pcp(HERE, 7867, NONCE, port), NatPmp(HERE, 7867, port)) * 100:
+            try:
+                outcomes.add(type(await client.open(7867)))
+            except (NoAnswer, Refused) as error:
+                outcomes.add(type(error))
+    assert outcomes == {Lease, NoAnswer, Refused}
+
+
+async def test_descriptions_are_bounded_and_come_from_the_router_alone() -> None:
+    asked = []
+
+    async def serve(request: web.BaseRequest) -> web.Response:
+        asked.append(request.path)
+        if request.path == "/moved":
+            return web.Response(status=302, headers={"Location": "/elsewhere"})
+        return web.Response(body=bytes(2**20))
+
+    async with RawTestServer(serve) as server:
+
+        async def get(router: str, path: str) -> int:
+            request = HttpRequest("GET", str(server.make_url(path)), {}, None)
+            return (await RouterRequester(router).async_http_request(request)).status_code
+
+        with pytest.raises(NoAnswer, match="another machine"):
+            await get("127.0.0.2", "/foreign")
+        with pytest.raises(NoAnswer, match="too long"):
+            await get("127.0.0.1", "/long")
+        assert await get("127.0.0.1", "/moved") == 302
+    assert asked == ["/long", "/moved"]
+
+
+def test_the_router_is_that_of_the_best_default_route() -> None:
+    table = (
+        "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n"
+        "wlan0 00000000 0101A8C0 0003 0 0 600 00000000 0 0 0\n"
+        "eth0 00000000 01B2A8C0 0003 0 0 100 00000000 0 0 0\n"
+        "eth0 00B2A8C0 00000000 0001 0 0 0 00FFFFFF 0 0 0\n"
+    )
+    assert gateway_of_linux(table) == "192.168.178.1"
+    assert gateway_of_linux(table.splitlines()[0]) is None
+    assert gateway_of_bsd("destination: default\n    gateway: 10.0.0.1\n  interface: en0\n") == "10.0.0.1"
+    assert gateway_of_bsd("destination: default\n  interface: utun3\n") is None
+
+
+async def test_a_reply_does_not_swallow_a_cancellation() -> None:
+    async with router(granted) as port:
+        for turns in range(10):
+            opening = asyncio.create_task(Pcp(HERE, 7867, NONCE, port).open(7867))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            was_running = opening.cancel()
+            await asyncio.wait([opening])
+            assert opening.cancelled() == was_running

@@ -1,0 +1,76 @@
+"""Backups that the daemon makes by itself: one a night, never fewer than there were."""
+
+from __future__ import annotations
+
+import os
+import resource
+import signal
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from pknd.base.errors import DomainError
+from pknd.storage.backup.envelope import read_header
+from pknd.storage.backup.nightly import last_night
+from pknd.storage.backup.rotation import KEPT, add_backup
+from pknd.storage.home import Home
+from tests.e2e.inside import Inside, until_so
+
+DAY = 86_400_000
+
+
+def test_a_backup_is_due_at_three_in_the_night() -> None:
+    def ms(day: int, hour: int, minute: int) -> int:
+        return int(datetime(2026, 12, day, hour, minute).timestamp() * 1000)
+
+    assert last_night(ms(18, 2, 59)) == ms(17, 3, 0)
+    assert last_night(ms(18, 3, 0)) == last_night(ms(18, 23, 59)) == ms(18, 3, 0)
+
+
+async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path: Path) -> None:
+    anna, folder = Inside("Anna", tmp_path), tmp_path / "drive"
+    async with anna.running() as daemon:
+
+        async def made() -> tuple[int, bool]:
+            state = (await daemon.report.status()).backup
+            return len(list(folder.glob("*"))), state is not None and state.problem is not None
+
+        assert (await daemon.report.status()).backup is None
+        await anna.config.set("backup_folder", str(folder))
+        await until_so("the missing folder to be told", made, (0, True))
+        folder.mkdir()
+        daemon.backups.changed()
+        await until_so("the first backup", made, (1, False))
+        daemon.backups.changed()
+        anna.offset = DAY
+        daemon.backups.changed()
+        await until_so("the next night's backup", made, (2, False))
+    with max(folder.iterdir()).open("rb") as file:
+        assert read_header(file).author == anna.env.keys.author
+
+    def add(day: int) -> None:
+        add_backup(
+            Home(anna.folder),
+            folder,
+            now=anna.now() + day * DAY,
+            random_bytes=os.urandom,
+            progress=lambda done, total, what: None,
+        )
+
+    (folder / "pkn-another-20200101T000000Z.backup").touch()
+    for day in range(1, KEPT):
+        add(day)
+    before = sorted(folder.iterdir(), key=lambda path: path.stat().st_size)
+    assert len(before) == KEPT + 1
+    # No room for another one.
+    soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
+    heard = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (before[-1].stat().st_size - 100, hard))
+    try:
+        with pytest.raises(DomainError, match="too large"):
+            add(KEPT)
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
+        signal.signal(signal.SIGXFSZ, heard)
+    assert set(folder.iterdir()) == set(before)

@@ -1,0 +1,77 @@
+"""A restore that is interrupted loses neither the earlier home nor the restored one."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
+from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
+from tests.pknd.storage.store.people import NOW
+
+OLD = {"pkn.db": "old", "pkn.db-wal": "old", "config.toml": "old", "keys/author.pub": "old"}
+NEW = {"pkn.db": "new", "keys/author.pub": "new", "blocks/aa/block": "new"}
+
+
+class Killed(Exception):
+    """The process ends here."""
+
+
+def write(folder: Path, files: dict[str, str]) -> None:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+def read(folder: Path) -> dict[str, str]:
+    return {str(path.relative_to(folder)): path.read_text() for path in folder.rglob("*") if path.is_file()}
+
+
+def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    rename = Path.rename
+    for last in range(20):
+        home = tmp_path / str(last)
+        write(home, OLD)
+        write(home / UNPACKED_NAME, NEW)
+        done = 0
+
+        def step(path: Path, target: Path, last: int = last) -> Path:
+            nonlocal done
+            if done == last:
+                raise Killed
+            done += 1
+            return rename(path, target)
+
+        monkeypatch.setattr(Path, "rename", step)
+        try:
+            put_home_in_place(home, now=NOW)
+            killed = False
+        except Killed:
+            killed = True
+        monkeypatch.undo()
+        finish_placing(home)
+        if last == 0:
+            assert read(home) == OLD
+            continue
+        [aside] = home.glob("before-restore-*")
+        assert read(aside) == OLD
+        assert read(home) == {**NEW, **{f"{aside.name}/{name}": text for name, text in OLD.items()}}
+        if not killed:
+            return
+    raise AssertionError("it never came to its end")
+
+
+def test_the_copy_that_a_killed_backup_left_is_deleted(tmp_path: Path) -> None:
+    program = (
+        "from pknd.storage.store.engine.backups import snapshot_prefix; print(snapshot_prefix(), end='')"
+    )
+    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
+    for prefix in (ended, snapshot_prefix()):
+        (tmp_path / f"{prefix}x").mkdir()
+        (tmp_path / f"{prefix}x" / "pkn.db").write_text("a retracted text")
+    remove_left_snapshots(tmp_path)
+    assert [path.name for path in tmp_path.iterdir()] == [f"backup-{os.getpid()}-x"]

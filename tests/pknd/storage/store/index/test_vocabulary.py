@@ -1,0 +1,52 @@
+"""Words that are found by their beginning."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import text_stems
+from pkn_protocol.search.query import parse_query
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.index.index import NewDocument, add_documents, remove_document
+from pknd.storage.store.index.vocabulary import stems_beginning_with
+from tests.pknd.storage.store.people import Person
+
+ANNA = Person("anna")
+
+
+@pytest.fixture
+def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
+    with closing(open_database(tmp_path / "pkn.db")) as opened:
+        yield opened
+
+
+def add(db: sqlite3.Connection, doc: int, title: str, text: str | None, *tags: str) -> None:
+    item = Item(title, lang="en", tags=tags)
+    whole = None if text is None else text_stems(item, text)
+    add_documents(db, [NewDocument(doc, ANNA.record("note", item), public=True, text=whole)])
+
+
+def test_words_of_texts_titles_and_tags_are_found_by_their_beginning(db: sqlite3.Connection) -> None:
+    add(db, 1, "Databases", "We run PostgreSQL, and its résumé is long.")
+    add(db, 2, "Postgrex drivers", None)
+    add(db, 3, "Birds", None, "postgres")
+    assert len(stems_beginning_with(db, "postg", ["en"])) >= 3
+    assert stems_beginning_with(db, "resum", ["en"]) == stems_beginning_with(db, "résum", ["en"]) != set()
+    assert not stems_beginning_with(db, "ostg", ["en"])
+    (term,) = parse_query("postgresq*", ["en"], lambda word: stems_beginning_with(db, word, ["en"])).terms
+    assert text_stems(Item("Databases", lang="en"), "PostgreSQL").classes.keys() & term.stems
+
+
+def test_the_words_of_a_document_go_with_it(db: sqlite3.Connection) -> None:
+    add(db, 1, "Secret", "xylotomist")
+    add(db, 1, "Other", "quagswagging")
+    assert not stems_beginning_with(db, "xylo", ["en"])
+    assert stems_beginning_with(db, "quag", ["en"])
+    remove_document(db, 1)
+    assert db.execute("SELECT * FROM document_words").fetchall() == []

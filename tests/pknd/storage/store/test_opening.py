@@ -1,0 +1,364 @@
+"""Homes that cannot be opened say why and what to do, and nothing in them is touched."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import sqlite3
+import subprocess
+import sys
+from collections.abc import Collection, Sequence
+from pathlib import Path
+
+import pytest
+from sqlite_utils import Database
+from sqlite_utils.migrations import Migrations
+
+from bench.payloads import text_payload
+from pkn_protocol.records.model import Item
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.sketch import make_sketch
+from pknd.base.advice import in_words
+from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, KEPT_BACKUPS, backups, make_backup
+from pknd.storage.store.engine.database import open_database, open_reader
+from pknd.storage.store.engine.lock import HomeLock
+from pknd.storage.store.errors import (
+    HomeInUse,
+    OtherDatabase,
+    SqliteTooOld,
+    StoreDamaged,
+    StoreTooNew,
+    StoreUnreadable,
+)
+from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, add_terms
+from pknd.storage.store.index.postings import IndexedTerms
+from pknd.storage.store.index.runs import drop_documents
+from pknd.storage.store.migrations import schema
+from pknd.storage.store.migrations.schema import SCHEMA_VERSION
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.lookup import counts, get
+from pknd.storage.store.store import Store
+from tests.pknd.storage.store.people import NOW, Person
+
+
+async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:
+    store = Store.open(home)
+
+    def fill(db: sqlite3.Connection) -> None:
+        person.join(db)
+        for number in range(notes):
+            ingest(db, person.note(f"Note {number}", excerpt="x" * 500, time=NOW + number), now=NOW)
+
+    await store.write(fill)
+    await store.back_up()
+    await store.close()
+
+
+@pytest.fixture
+async def old_home(tmp_path: Path, anna: Person) -> Path:
+    """A home that this program wrote, without backups."""
+    await filled_home(tmp_path, anna)
+    for backup in backups(tmp_path):
+        backup.unlink()
+    return tmp_path
+
+
+def contents(home: Path) -> dict[str, bytes]:
+    # Shared memory is no content: it is made anew by whoever looks.
+    return {p.name: p.read_bytes() for p in home.glob("pkn.db*") if not p.name.endswith("-shm")}
+
+
+def pragma(path: Path, name: str) -> int:
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        return int(db.execute(f"PRAGMA {name}").fetchone()[0])
+
+
+async def test_a_new_database_is_private_and_set_up_to_forget(tmp_path: Path) -> None:
+    store = Store.open(tmp_path / "home")
+    assert store.path.stat().st_mode & 0o777 == 0o600
+    assert (tmp_path / "home").stat().st_mode & 0o777 == 0o700
+    await store.close()
+    assert pragma(store.path, "auto_vacuum") == 2
+    assert pragma(store.path, "user_version") == SCHEMA_VERSION
+    with contextlib.closing(sqlite3.connect(store.path)) as db:
+        assert db.execute("PRAGMA journal_mode").fetchone() == ("wal",)
+    with contextlib.closing(open_database(store.path)) as db:
+        settings = [db.execute(f"PRAGMA {n}").fetchone()[0] for n in ("secure_delete", "synchronous")]
+        assert settings == [1, 2]
+
+
+async def test_a_home_left_empty_by_a_crash_is_begun_anew(tmp_path: Path) -> None:
+    (tmp_path / "pkn.db").touch()
+    store = Store.open(tmp_path)
+    await store.close()
+    assert pragma(store.path, "auto_vacuum") == 2
+
+
+def garbage(path: Path) -> None:
+    path.write_bytes(b"not a database " * 1000)
+
+
+def overwritten_pages(path: Path) -> None:
+    with path.open("r+b") as file:
+        file.seek(3 * 4096)
+        file.write(os.urandom(20 * 4096))
+
+
+def cut_off(path: Path) -> None:
+    os.truncate(path, path.stat().st_size // 2)
+
+
+def overwritten_header(path: Path) -> None:
+    with path.open("r+b") as file:
+        file.write(bytes(100))
+
+
+@pytest.mark.parametrize("harm", [garbage, overwritten_pages, cut_off, overwritten_header])
+async def test_a_damaged_database_is_refused_untouched(tmp_path: Path, anna: Person, harm: object) -> None:
+    home = tmp_path / "it's a home"
+    await filled_home(home, anna)
+    harm(home / "pkn.db")  # type: ignore[operator]
+    before = contents(home)
+    for _ in range(2):
+        with pytest.raises(StoreDamaged) as refused:
+            Store.open(home)
+        assert contents(home) == before
+    assert "\n" not in refused.value.line()
+
+
+async def test_after_a_crash_the_log_is_part_of_what_is_left_untouched(tmp_path: Path, anna: Person) -> None:
+    running = tmp_path / "running"
+    await filled_home(running, anna)
+    store = Store.open(running)
+    await store.write(lambda db: ingest(db, anna.note("Last"), now=NOW))
+    crashed = tmp_path / "crashed"
+    shutil.copytree(running, crashed)
+    await store.close()
+    assert (crashed / "pkn.db-wal").stat().st_size
+    spoilt = tmp_path / "spoilt"
+    shutil.copytree(crashed, spoilt)
+    overwritten_pages(spoilt / "pkn.db")
+    before = contents(spoilt)
+    with pytest.raises(StoreDamaged):
+        Store.open(spoilt)
+    assert contents(spoilt) == before
+    again = Store.open(crashed)
+    assert (await again.read(counts)).items == 61
+    await again.close()
+
+
+async def test_damage_found_later_is_named_as_such(tmp_path: Path, anna: Person) -> None:
+    await filled_home(tmp_path, anna, notes=200)
+    store = Store.open(tmp_path)
+    overwritten_pages(tmp_path / "pkn.db")
+    with pytest.raises(StoreDamaged):
+        for number in range(200):
+            cid = anna.note(f"Note {number}", excerpt="x" * 500, time=NOW + number).id
+            await store.read(lambda db, cid=cid: get(db, cid))  # type: ignore[misc]
+    await store.close()
+
+
+async def test_the_database_of_another_program_is_left_alone(tmp_path: Path) -> None:
+    with contextlib.closing(sqlite3.connect(tmp_path / "pkn.db")) as db:
+        db.execute("PRAGMA application_id = 12345")
+        db.execute("CREATE TABLE photo (name TEXT)")
+    before = contents(tmp_path)
+    with pytest.raises(OtherDatabase, match="another program"):
+        Store.open(tmp_path)
+    assert contents(tmp_path) == before
+
+
+async def test_a_home_of_a_newer_version_is_left_alone(tmp_path: Path, anna: Person) -> None:
+    await filled_home(tmp_path, anna)
+    with contextlib.closing(sqlite3.connect(tmp_path / "pkn.db")) as db:
+        db.execute(f"PRAGMA user_version = {SCHEMA_VERSION + 1}")
+    before = contents(tmp_path)
+    with pytest.raises(StoreTooNew, match="newer") as refused:
+        Store.open(tmp_path)
+    assert "update" in refused.value.hint
+    assert contents(tmp_path) == before
+
+
+async def test_a_home_that_is_no_folder_of_files_is_named(tmp_path: Path) -> None:
+    (tmp_path / "pkn.db").mkdir()
+    with pytest.raises(StoreUnreadable, match=r"pkn\.db"):
+        Store.open(tmp_path)
+
+
+@pytest.fixture
+def later(old_home: Path, monkeypatch: pytest.MonkeyPatch) -> Migrations:
+    """The steps of a later program, which takes the place of the one that wrote the home."""
+    later = Migrations("pkn")
+    later._migrations = list(schema.MIGRATIONS._migrations)
+    later(name="9001_more")(lambda db: db.execute("CREATE TABLE more (x)"))
+    monkeypatch.setattr("pknd.storage.store.engine.database.MIGRATIONS", later)
+    monkeypatch.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION + 1)
+    return later
+
+
+def tables(path: Path) -> set[str]:
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        return {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
+
+
+@pytest.mark.usefixtures("later")
+async def test_a_migration_makes_a_backup_of_what_was(old_home: Path) -> None:
+    await Store.open(old_home).close()
+    [backup] = backups(old_home)
+    assert "record" in tables(backup) and "more" not in tables(backup)
+
+
+async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes_between(
+    old_home: Path, later: Migrations, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cuts = 2
+
+    def last(db: Database) -> None:
+        nonlocal cuts
+        db.execute("CREATE TABLE last (x)")
+        if cuts:
+            cuts -= 1
+            raise RuntimeError("cut off")
+
+    later(name="9002_last")(last)
+    for _ in range(2):
+        with pytest.raises(RuntimeError):
+            Store.open(old_home)
+        with monkeypatch.context() as older, pytest.raises(StoreTooNew):
+            older.setattr("pknd.storage.store.engine.database.MIGRATIONS", schema.MIGRATIONS)
+            older.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION)
+            Store.open(old_home)
+    store = Store.open(old_home)
+    assert (await store.read(counts)).items == 60
+    await store.close()
+    assert {"more", "last"} <= tables(store.path)
+    # The state before the update, which the older program can go back to.
+    [backup] = backups(old_home)
+    assert "more" not in tables(backup)
+    assert pragma(backup, "user_version") == SCHEMA_VERSION
+
+
+async def test_backups_are_made_once_a_day_and_two_are_kept(store: Store, anna: Person) -> None:
+    await store.write(anna.join)
+    times = [NOW + n * BACKUP_INTERVAL_MS for n in range(4)]
+    for now in times:
+        for _ in range(2):
+            await store.maintain(now=now)
+            for path in backups(store.home):  # as if made at that time
+                if path.stat().st_mtime * 1000 > now:
+                    os.utime(path, (now / 1000, now / 1000))
+    made = backups(store.home)
+    assert 1 <= len(made) <= KEPT_BACKUPS
+    with contextlib.closing(sqlite3.connect(made[0])) as copy:
+        assert copy.execute("SELECT count(*) FROM record").fetchone() == (1,)
+        assert copy.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+    assert made[0].stat().st_mode & 0o777 == 0o600
+
+
+async def test_a_backup_of_a_clock_that_was_wrong_is_not_the_newest_for_ever(
+    store: Store, anna: Person
+) -> None:
+    await store.write(anna.join)
+    day = 24 * 3_600_000
+    with contextlib.closing(open_reader(store.path)) as source:
+        made = [make_backup(source, store.home, now=NOW + days * day) for days in (5_000, 0, 1)]
+    assert backups(store.home) == [made[2], made[1]]
+
+
+async def test_a_backup_that_fails_leaves_the_one_before(store: Store, anna: Person) -> None:
+    await store.write(anna.join)
+    before = await store.back_up()
+    closed = sqlite3.connect(store.path)
+    closed.close()
+    with pytest.raises(sqlite3.Error):
+        make_backup(closed, store.home, now=NOW)
+    assert backups(store.home) == [before]
+    assert list(before.parent.iterdir()) == [before]
+
+
+def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_path: Path) -> None:
+    program = (
+        "import sys; from pathlib import Path; from pknd.storage.store.engine.lock import HomeLock;"
+        "lock = HomeLock(Path(sys.argv[1])); print('held', flush=True); sys.stdin.read()"
+    )
+    arguments = [sys.executable, "-c", program, str(tmp_path)]
+    with subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout is not None and holder.stdout.readline() == b"held\n"
+        with pytest.raises(HomeInUse, match=str(holder.pid)):
+            HomeLock(tmp_path)
+        holder.send_signal(signal.SIGKILL)
+        holder.wait()
+    lock = HomeLock(tmp_path)
+    assert (tmp_path / "lock").read_text() == str(os.getpid())
+    with pytest.raises(HomeInUse, match=str(os.getpid())):
+        HomeLock(tmp_path)
+    lock.release()
+    lock.release()
+    HomeLock(tmp_path).release()
+
+
+def said_in_shell(words: str) -> bytes:
+    return subprocess.run(["sh", "-c", f"printf %s {words}"], capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("name", [b"a `b` $(c) 'd'", b"caf\xe9 100%"])
+async def test_any_home_opens_twice_and_its_name_survives_a_shell(tmp_path: Path, name: bytes) -> None:
+    home = Path(os.fsdecode(bytes(tmp_path) + b"/" + name))
+    for _ in range(2):
+        await Store.open(home).close()
+    words = in_words(StoreDamaged(home / "pkn.db", "").hint).split("--home ")[1].partition(" repair")[0]
+    assert said_in_shell(words) == bytes(home)
+
+
+def test_an_sqlite_that_is_too_old_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 34, 1))
+    with pytest.raises(SqliteTooOld, match=r"needs 3\.35"):
+        Store.open(tmp_path)
+
+
+def test_what_was_found_by_a_sketch_that_no_text_could_show_is_so_no_longer(
+    tmp_path: Path, anna: Person, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    together: list[int] = []
+    dropped: list[int] = []
+
+    def adding(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> None:
+        together.append(len(documents))
+        add_documents(db, documents)
+
+    def dropping(db: sqlite3.Connection, docs: Collection[int]) -> None:
+        dropped.append(len(docs))
+        drop_documents(db, docs)
+
+    claimed = make_sketch(analyse("turbulence", "en"))
+    texts = make_sketch(analyse("Buns with butter", "en"))
+    db = open_database(tmp_path / "pkn.db")
+    with db:
+        anna.join(db)
+        false = [
+            ingest(
+                db, anna.record("note", Item("Watches", lang="en", sketch=claimed), time=NOW + n), now=NOW
+            ).rowid
+            for n in range(5)
+        ]
+        true = Item("Buns", lang="en", sketch=texts, payload=text_payload("with butter"))
+        ingest(db, anna.record("note", true, time=NOW), now=NOW)
+        # As a program found it that believed all sketches.
+        claims = dict.fromkeys(analyse("turbulence", "en"), 0)
+        add_terms(db, [IndexedTerms(rowid, claims, 1, True) for rowid in false], ["en"] * len(false))
+        db.execute("DELETE FROM _sqlite_migrations WHERE name LIKE '0005%'")
+        db.execute("PRAGMA user_version = 4")
+    db.close()
+    monkeypatch.setattr(schema, "_INDEXED_AT_ONCE", 2)
+    monkeypatch.setattr(schema, "add_documents", adding)
+    monkeypatch.setattr("pknd.storage.store.index.runs.drop_documents", dropping)
+    db = open_database(tmp_path / "pkn.db")
+    reader = IndexReader(db)
+    found = [
+        reader.frequency(analyse(word, "en"), public_only=True) for word in ("turbulence", "watch", "butter")
+    ]
+    assert found == [0, 5, 1]
+    assert together == [2, 2, 1] and dropped == [5], "in parts, and runs are written anew once"
+    db.close()

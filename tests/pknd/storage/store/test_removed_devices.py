@@ -1,0 +1,170 @@
+"""After the removal of a device, a store is as if the thief had never written, in any order of arrival."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from pkn_protocol.records.circles import EpochKey, open_sealed
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.device_removal import IDS_PER_PART, removal_records
+from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
+from pkn_protocol.records.model import Comment, Grant, Profile, Rating, Record, Retraction, Vouch
+from pkn_protocol.records.rosters import named_circles, seal_roster
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.records.void_records import resume_removals
+from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
+from pknd.storage.store.social.people import claimed_names, devices_of, vouches
+from tests.pknd.storage.store.people import NOW, Person
+
+LAPTOP, DESK, BRUNO, CHIARA = Person("Anna"), Person("Anna"), Person("Bruno"), Person("Chiara")
+DESK.device = Person("Desk").device
+STOLEN = DeviceId(LAPTOP.device.public)
+EPOCH = EpochKey(bytes(32))
+VECTORS = json.loads((Path(__file__).parents[3] / "vectors" / "removal.json").read_text())
+
+
+def written(random: Random, person: Person, seen: Sequence[Record], time: int) -> Arrival:
+    """Any record that builds on those seen."""
+    items = [one for one in seen if one.is_item]
+    kind = random.choice(["page", "version", "comment", "rating", "retraction", "vouch", "profile", "grant"])
+    earlier = [one for one in seen if one.kind == kind and one.author == person.author]
+    fields: dict[str, Any] = {"time": time, "replaces": tuple(one.id for one in earlier[-1:])}
+    if kind == "vouch":
+        return Arrival(person.record(kind, Vouch(CHIARA.author, random.random() < 0.5), **fields))
+    if kind == "profile":
+        return Arrival(person.record(kind, Profile(str(time)), **fields))
+    if kind == "grant":
+        members = {one.author: 0 for one in (BRUNO, CHIARA) if random.random() < 0.5}
+        roster = seal_roster("garden", 0, members, owner=person.author, epoch=EPOCH, nonce=bytes(24))
+        grant = Grant(EPOCH.tag, EPOCH.epoch_id, (bytes(80),))
+        return Arrival(person.record(kind, grant, extra={"roster": roster}, **fields))
+    if kind == "page" or not items:
+        record = person.note(
+            f"Page {time}", kind="page", time=time, audience=random.choice([None, "trusted"])
+        )
+    else:
+        target = random.choice(items)
+        fields = {"time": time, "item": target.item_id, "audience": target.audience}
+        if kind == "version":
+            record = person.note(f"Version {time}", kind="page", replaces=(target.id,), **fields)
+        elif kind == "retraction":
+            fields["item"] = random.choice(
+                [target.item_id, *(one.id for one in seen if one.kind == "comment")]
+            )
+            record = person.record(kind, Retraction(), **fields)
+        else:
+            body = Comment(target.id, str(time)) if kind == "comment" else Rating(target.id, 1 + time % 5)
+            record = person.record(kind, body, **fields)
+    return Arrival(record) if record.audience is None else Arrival(person.sealed(record, EPOCH), record)
+
+
+def state_after(empty: sqlite3.Connection, *rounds: Sequence[Arrival]) -> list[object]:
+    with closing(sqlite3.connect(":memory:")) as db:
+        empty.backup(db)
+        db.execute("PRAGMA foreign_keys = ON")
+        db.execute("BEGIN")
+        for person in (LAPTOP, DESK, BRUNO):
+            person.join(db)
+        set_near(db, {LAPTOP.author, BRUNO.author})
+        add_epoch(db, EPOCH, LAPTOP.author, "trusted", now=NOW, current=True)
+        for arrivals in rounds:
+            ingest_many(db, arrivals, now=NOW)
+        tables = (
+            "SELECT id, head, shown FROM record",
+            "SELECT id FROM record JOIN document ON doc = record.rowid",
+            "SELECT * FROM period_sum WHERE count",
+            "SELECT item, author, value FROM rating",
+            "SELECT item, author, owner FROM retracted",
+        )
+        return [
+            *(set(db.execute(table)) for table in tables),
+            vouches(db, now=NOW),
+            claimed_names(db),
+            named_circles(rosters(db)),
+            latest_grants(db, LAPTOP.author, EPOCH.tag),
+            devices_of(db, LAPTOP.author),
+        ]
+
+
+@pytest.fixture(scope="module")
+def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]:
+    with closing(open_database(tmp_path_factory.mktemp("empty") / "pkn.db")) as db:
+        yield db
+
+
+@settings(max_examples=30)
+@given(seed=st.integers(0, 2**32))
+def test_any_order_ends_as_if_the_thief_had_never_written(empty: sqlite3.Connection, seed: int) -> None:
+    random = Random(seed)
+    times = random.sample(range(NOW - 10**6, NOW), 40)
+    honest: list[Arrival] = []
+    forged: list[Arrival] = []
+    for time in times[:20]:
+        honest.append(
+            written(random, random.choice([LAPTOP, DESK, BRUNO]), [one.cited for one in honest], time)
+        )
+    for time in times[20:]:
+        forged.append(written(random, LAPTOP, [one.cited for one in honest + forged], time))
+    own = [one for one in honest if one.record.author == LAPTOP.author]
+    forged += [Arrival(LAPTOP.sealed(one.inner, EPOCH, 1), one.inner) for one in own if one.inner]
+    remaining = [one.record.id for one in own if one.record.by == STOLEN]
+    removals = [
+        Arrival(part)
+        for half in (0, 1)
+        for part in removal_records(LAPTOP.key, STOLEN, remaining[half::2], time=NOW + half, ids_per_part=2)
+    ]
+    everything = honest + forged + removals
+    first, again = (random.sample(everything, len(everything)) for _ in range(2))
+    expected = state_after(empty, removals, honest)
+    # The second round is the next comparison: it offers again what is missing.
+    assert state_after(empty, first, again) == expected
+    assert state_after(empty, honest, forged, removals, again) == expected
+
+
+@pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda case: case["name"])
+def test_the_vectors_hold(db: sqlite3.Connection, case: dict[str, Any]) -> None:
+    for block in (*case["retractions"], VECTORS["device"]):
+        assert ingest(db, decode_record(bytes.fromhex(block)), now=NOW).status is Status.ADDED
+    others = {"refused": Status.REFUSED, "waiting": Status.UNKNOWN_DEVICE}[case["others"]]
+    for name, block in VECTORS["records"].items():
+        record = decode_record(bytes.fromhex(block))
+        epoch = EpochKey(bytes.fromhex(VECTORS["epoch_key"]))
+        inner = open_sealed(record, epoch) if record.kind == "sealed" else None
+        status = ingest(db, record, inner=inner, now=NOW).status
+        assert status is (Status.ADDED if name in case["valid"] else others), name
+
+
+def test_nothing_is_deleted_before_the_last_part_of_a_long_list(db: sqlite3.Connection) -> None:
+    kept, forged = LAPTOP.note("Kept"), LAPTOP.note("Forged")
+    others = [dag_cbor_cid(b"%d" % number) for number in range(3 * IDS_PER_PART)]
+    *parts, last = removal_records(LAPTOP.key, STOLEN, [kept.id, *others], time=NOW)
+    for record in (LAPTOP.device_record(), kept, forged, *parts):
+        assert not ingest(db, record, now=NOW).removed
+    assert devices_of(db, LAPTOP.author) == []
+    ingest(db, last, now=NOW)
+    assert get(db, kept.id) is not None
+    assert get(db, forged.id) is None
+
+
+def test_a_removal_that_an_earlier_program_kept_takes_effect_at_the_start(db: sqlite3.Connection) -> None:
+    forged = LAPTOP.note("Forged")
+    for record in (LAPTOP.device_record(), *removal_records(LAPTOP.key, STOLEN, [], time=NOW)):
+        ingest(db, record, now=NOW)
+    db.execute("DELETE FROM device_retraction")
+    assert ingest(db, forged, now=NOW).status is Status.ADDED
+    resume_removals(db, DeviceId(BRUNO.device.public))
+    assert get(db, forged.id) is None

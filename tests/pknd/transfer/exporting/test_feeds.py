@@ -1,0 +1,150 @@
+"""Own items as Atom feeds: valid, read back as written, and served to whoever knows the address."""
+
+from __future__ import annotations
+
+import wave
+from pathlib import Path
+
+import aiohttp
+import pytest
+from lxml import etree
+
+from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest, FeedChoice
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.news import WatchRequest
+from pkn_protocol.control.work import ImportRequest
+from pknd.base.errors import DomainError
+from pknd.daemon import Daemon
+from pknd.formats.media.feed_facts import FeedFacts
+from pknd.formats.media.feed_reader import FeedReader
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, atom_text
+from tests.e2e.inside import Inside
+from tests.pknd.formats.capture.test_pictures import photo
+
+SCHEMA = etree.RelaxNG(etree.parse(str(Path(__file__).with_name("atom.rng"))))
+PUBLIC = FeedChoice()
+BASE = "https://ann.example/blog/"
+
+
+def read(text: bytes) -> FeedFacts:
+    """Read a valid feed as pkn reads those of others."""
+    SCHEMA.assertValid(etree.fromstring(text))
+    reader = FeedReader()
+    try:
+        found = reader.feed(text, f"{BASE}feed.xml", "application/atom+xml")
+    finally:
+        reader.close()
+    assert found is not None and found.is_feed
+    return found
+
+
+async def exported(daemon: Daemon, path: Path, choice: FeedChoice = PUBLIC) -> ExportedFeed:
+    steps = [step async for step in daemon.own_feeds.export(ExportFeedRequest(str(path), choice, BASE))]
+    last = steps[-1]
+    assert isinstance(last, ExportedFeed)
+    return last
+
+
+def write_notes(folder: Path) -> None:
+    folder.mkdir()
+    (folder / "red.jpg").write_bytes(photo("JPEG"))
+    (folder / "dunes.md").write_text(
+        "---\ntags: [sand]\n---\n# Dunes\n\nThey *move*.\n\n![a dune](red.jpg)\n"
+    )
+    with wave.open(str(folder / "wind.wav"), "wb") as sound:
+        sound.setparams((1, 1, 8000, 0, "NONE", ""))
+        sound.writeframes(bytes(2000))
+
+
+def test_any_text_gives_a_valid_feed() -> None:
+    odd = AtomEntry("pkn:1", "a\x00\ud800 <b> & \x0b", 0, 2**48, "", html="<p>\x01&amp;</p>", tags=("a\x02",))
+    found = read(atom_text(AtomFeed("did:key:z6?tag=a", "\x07", "", [odd]), now=0))
+    assert (found.entries[0].text, found.entries[0].author) == ("�&", "Unknown")
+    assert not read(atom_text(AtomFeed("did:key:z6", "Empty", "Ann", []), now=1_800_000_000_000)).entries
+
+
+async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -> None:
+    write_notes(tmp_path / "notes")
+    async with Inside("Ann", tmp_path).running() as daemon:
+        request = ImportRequest((str(tmp_path / "notes"),), "public")
+        async for _ in daemon.work.import_paths(request):
+            pass
+        await daemon.items.publish(
+            PublishRequest(url="https://sea.example/", text="salty", audience="public")
+        )
+        await daemon.items.publish(PublishRequest(text="For friends"))
+        await daemon.items.publish(PublishRequest(text="For me alone", audience="private"))
+
+        done = await exported(daemon, tmp_path / "feed.xml")
+        found = read((tmp_path / "feed.xml").read_bytes())
+        entries = {one.title: one for one in found.entries}
+        # The picture is shown in its note, and is no entry of its own.
+        assert (found.title, set(entries)) == ("Ann", {"Dunes", "wind.wav", "sea.example"})
+        assert (done.entries, done.media) == (3, 2)
+        dunes, sound = entries["Dunes"], entries["wind.wav"]
+        assert (dunes.author, dunes.tags) == ("Ann", ("sand",))
+        assert dunes.text.startswith("They *move*.") and f"]({BASE}feed-files/" in dunes.text
+        [enclosure] = sound.enclosures
+        file = tmp_path / enclosure.url.removeprefix(BASE)
+        assert (enclosure.media_type, enclosure.size) == ("audio/wave", file.stat().st_size)
+        assert file.read_bytes() == (tmp_path / "notes/wind.wav").read_bytes()
+        assert (entries["sea.example"].url, entries["sea.example"].text) == ("https://sea.example/", "salty")
+
+        # A later version is the same entry.
+        (tmp_path / "notes/dunes.md").write_text("# Dunes\n\nThey wander.\n\n![a dune](red.jpg)\n")
+        async for _ in daemon.work.import_paths(request):
+            pass
+        await exported(daemon, tmp_path / "feed.xml")
+        [again] = [one for one in read((tmp_path / "feed.xml").read_bytes()).entries if one.title == "Dunes"]
+        assert again.id == dunes.id and again.text.startswith("They wander.")
+
+        # Others get in only when they are asked for.
+        await daemon.news.save("salt", WatchRequest("salty friends"))
+        for choice, expected in (
+            (FeedChoice(audience="trusted"), 4),
+            (FeedChoice(audience="private"), 5),
+            (FeedChoice(query="salt"), 1),
+            (FeedChoice(query="friends", audience="trusted"), 1),
+            (FeedChoice(tags=("sand",)), 0),
+        ):
+            assert (await exported(daemon, tmp_path / "other.xml", choice)).entries == expected, choice
+
+
+async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path) -> None:
+    write_notes(tmp_path / "notes")
+    async with Inside("Ann", tmp_path).running() as daemon, aiohttp.ClientSession() as reader:
+        async for _ in daemon.work.import_paths(ImportRequest((str(tmp_path / "notes"),), "public")):
+            pass
+        private = await daemon.items.publish(PublishRequest(text="For me alone", audience="private"))
+        served = await daemon.own_feeds.serve(FeedChoice())
+        # Who asks twice gets the same address.
+        assert await daemon.own_feeds.serve(FeedChoice()) == served
+
+        async with reader.get(served.address) as answer:
+            assert (answer.status, answer.content_type) == (200, "application/atom+xml")
+            mark, found = answer.headers["ETag"], read(await answer.read())
+        async with reader.get(served.address, headers={"If-None-Match": mark}) as answer:
+            assert answer.status == 304
+        [[enclosure]] = [one.enclosures for one in found.entries if one.enclosures]
+        async with reader.get(enclosure.url, headers={"Range": "bytes=0-3"}) as answer:
+            assert (answer.status, await answer.read()) == (206, b"RIFF")
+
+        base = served.address.removesuffix("feed.xml")
+        for address, headers, status in (
+            (f"{base}{private.item}/content", {}, 404),
+            (f"{base[:-2]}x/feed.xml", {}, 404),
+            (served.address, {"Host": "rebound.example"}, 403),
+            (served.address, {"Origin": "https://other.example"}, 403),
+            (f"{base.partition('/feeds')[0]}/", {}, 403),
+        ):
+            async with reader.get(address, headers=headers) as answer:
+                assert answer.status == status, (address, headers)
+
+        await daemon.browser.shut()
+        async with reader.get(served.address) as answer:
+            assert answer.status == 200
+        await daemon.own_feeds.stop(served.number)
+        async with reader.get(served.address) as answer:
+            assert answer.status == 404
+        with pytest.raises(DomainError):
+            await daemon.own_feeds.stop(served.number)

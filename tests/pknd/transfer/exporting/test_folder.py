@@ -1,0 +1,84 @@
+"""Names on all disks, and files that an export leaves alone."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.records.ids import cid_text, dag_cbor_cid
+from pknd.transfer.exporting.file_names import NAME_BYTES, FreePaths, portable_name
+from pknd.transfer.exporting.folder import ExportFolder
+from pknd.transfer.exporting.relative_links import Target, with_relative_links
+
+ONE, OTHER = dag_cbor_cid(b"one"), dag_cbor_cid(b"other")
+
+
+@pytest.mark.parametrize(
+    ("title", "name"),
+    [
+        ("Why: a talk?", "Why - a talk-.md"),
+        ("-rf", "rf.md"),
+        ("../../etc/passwd", "etc-passwd.md"),
+        ("Nul", "_Nul.md"),
+        ("...", "Untitled.md"),
+        ("txt.\u202eexe", "txt. exe.md"),
+        ("Version 1.2", "Version 1.2.md"),
+    ],
+)
+def test_a_title_becomes_a_name_for_every_disk(title: str, name: str) -> None:
+    assert portable_name(title, ".md") == name
+
+
+def test_long_names_and_twins_keep_their_ending_and_fit() -> None:
+    free = FreePaths()
+    paths = [
+        free.take(portable_name(name + ".pdf")) for name in ["北" * 300, "北" * 300, "a", "A", "á", "a\u0301"]
+    ]
+    assert paths[2:] == ["a.pdf", "A (2).pdf", "á.pdf", "á (2).pdf"]
+    assert all(path.endswith(".pdf") and len(path.encode()) <= NAME_BYTES for path in paths)
+    assert [free.take("b"), free.take("B/c"), free.take("b_/d")] == ["b", "B_/c", "B_/d"]
+
+
+def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path) -> None:
+    out, elsewhere = tmp_path / "out", tmp_path / "elsewhere"
+    out.mkdir()
+    elsewhere.mkdir()
+    (out / "mine.md").write_text("mine")
+    (out / "linked").symlink_to(elsewhere)
+    (out / "link.md").symlink_to(elsewhere / "x.md")
+
+    def export(text: bytes, *names: str) -> ExportFolder:
+        folder = ExportFolder(out)
+        for name in names:
+            folder.write(name, ONE, text, time=1)
+        folder.finish()
+        return folder
+
+    names = ("a.md", "b/c.md", "mine.md", "linked/a.md", "link.md")
+    first = export(b"one", *names)
+    assert (first.written, {one.path for one in first.kept}) == (2, {"mine.md", "linked/a.md", "link.md"})
+    assert (out / "mine.md").read_text() == "mine" and not list(elsewhere.iterdir())
+    (out / "a.md").write_text("edited")
+    second = export(b"two", "a.md", "b/c.md")
+    assert (second.written, [one.path for one in second.kept]) == (1, ["a.md"])
+    assert (out / "a.md").read_text() == "edited"
+    # An edited file stays, also when its item is gone.
+    last = export(b"two")
+    assert (last.removed, [one.path for one in last.kept]) == (1, ["a.md"])
+    assert not (out / "b").exists()
+
+
+def test_links_lead_from_file_to_file_and_stay_where_they_do() -> None:
+    targets = [
+        Target(ONE, "One [1]", "sub/One.md", ("/one.md", "One [1]")),
+        Target(OTHER, "Picture", "p q.png", ("/img/p q.png",)),
+    ]
+    text = f"[[one|it]] pkn:{cid_text(ONE)} ![p](img/p%20q.png) [w](https://a.b) `[[one]]` [t](one.md#part)"
+    written, rest = with_relative_links(
+        text, "sub/text.md", targets, place="/text.md", leads_to=lambda href: None
+    )
+    assert written == (
+        "[[One|it]] [One \\[1\\]](One.md) ![p](../p%20q.png) [w](https://a.b) `[[one]]` [t](One.md#part)"
+    )
+    assert rest == ()

@@ -1,0 +1,270 @@
+"""Followed folders as their user sees them: a real daemon, real files, and a rest of a moment."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import sqlite3
+from collections.abc import AsyncIterator, Mapping
+from contextlib import aclosing, asynccontextmanager
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.folders import FollowedFolder, FollowRequest
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.control.work import ImportSummary
+from pknd.base.errors import DomainError
+from pknd.transfer.folders.attachments import shown_by_waiting
+from pknd.transfer.importing.survey import Survey
+from tests.e2e.inside import Inside, until_so
+
+REST = 0.3
+PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
+KALE = "# Kale\n\nKale stands frost, and tastes better.\n"
+SECRET = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
+DIARY = "---\naudience: private\n---\n# Diary\n\n![](scan.png)\n"
+LEEK = "# Leek\n\nLeeks like sun and water, and they stand some frost in winter.\n"
+
+
+def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:
+    for name, content in files.items():
+        path = folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
+    return folder
+
+
+class Garden:
+    """A daemon that follows a folder."""
+
+    def __init__(self, one: Inside, folder: Path) -> None:
+        self.one = one
+        self.folder = folder
+
+    async def follow(self, audience: str | None = None) -> ImportSummary:
+        wanted = FollowRequest(str(self.folder), audience, REST)
+        async with aclosing(self.one.daemon.folders.follow(wanted)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    return step
+        raise AssertionError
+
+    async def state(self) -> FollowedFolder:
+        [found] = (await self.one.daemon.folders.listed()).folders
+        return found
+
+    async def items(self) -> dict[str, ItemSummary]:
+        return {one.title: one for one in (await self.one.daemon.items.listed(ListFilter(limit=200))).items}
+
+    async def versions(self, title: str) -> int:
+        return len((await self.one.daemon.items.history((await self.items())[title].item)).versions)
+
+    async def titles(self) -> list[str]:
+        return sorted(await self.items())
+
+    async def has(self, title: str) -> bool:
+        return title in await self.items()
+
+    async def becomes(self, *titles: str) -> None:
+        await until_so("the items", self.titles, sorted(titles))
+
+    async def rests(self) -> None:
+        """Wait until a file that was written last has gone out, and with it all before it."""
+        write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
+        title = (self.folder / "last.md").read_text()[2:].strip()
+        await until_so("the last file", partial(self.has, title), True)
+
+        async def waiting() -> int:
+            return (await self.state()).waiting
+
+        # A file that changed while it waited may go out a moment after a newer one.
+        await until_so("the files before it", waiting, 0)
+        (self.folder / "last.md").unlink()
+
+
+@asynccontextmanager
+async def following(
+    tmp_path: Path, files: Mapping[str, str | bytes], audience: str | None = None
+) -> AsyncIterator[Garden]:
+    ann = Inside("Ann", tmp_path)
+    garden = Garden(ann, write(tmp_path / "notes", files))
+    async with ann.running():
+        await garden.follow(audience)
+        yield garden
+
+
+async def test_changes_go_out_as_one_version_and_a_renamed_file_stays_the_same_item(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": LEEK, "kale.md": KALE}) as garden:
+        notes, before = garden.folder, await garden.items()
+        for number in range(4):
+            # As vim and others save: a test file, a backup, a new file that takes the place of the old one.
+            write(
+                notes,
+                {"4913": "", "leek.md~": LEEK, ".leek.md.swp": b"b0VIM", "new": LEEK + f"Line {number}.\n"},
+            )
+            (notes / "4913").unlink()
+            (notes / "new").replace(notes / "leek.md")
+            await asyncio.sleep(REST / 10)
+        (notes / "kale.md").rename(notes / "winter.md")
+        write(notes, {"winter.md": KALE.replace("# Kale", "# Winter") + "\nSo does spinach.\n"})
+        await garden.rests()
+        after = await garden.items()
+        assert after["Leek"].item == before["Leek"].item
+        assert await garden.versions("Leek") == 2
+        assert after["Winter"].item == before["Kale"].item
+        assert "Kale" not in after
+        (notes / "leek.md").unlink()
+
+        async def gone() -> list[str]:
+            return [Path(one.path).name for one in (await garden.state()).gone]
+
+        await until_so("the deleted files", gone, ["last.md", "leek.md"])
+        assert "Leek" in await garden.items()
+
+
+async def test_a_folder_that_is_away_changes_nothing_and_goes_on_when_it_is_back(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": LEEK, "a/kale.md": "# Kale\n"}) as garden:
+
+        async def state() -> tuple[str, int]:
+            found = await garden.state()
+            return found.state, len(found.gone)
+
+        await until_so("the watch", state, ("watched", 0))
+        garden.folder.rename(tmp_path / "drive")
+        # The mount point of a drive that is away is empty.
+        garden.folder.mkdir()
+        await until_so("the folder to be away", state, ("away", 0))
+        garden.folder.rmdir()
+        (tmp_path / "drive").rename(garden.folder)
+        write(garden.folder, {"leek.md": LEEK + "More.\n"})
+        await until_so("the folder to be back", state, ("watched", 0))
+        await garden.rests()
+        assert await garden.versions("Leek") == 2
+
+
+async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": LEEK, "kale.md": "# Kale\n"}) as garden:
+        pass
+    write(garden.folder, {"leek.md": LEEK + "More.\n", "new.md": "# New\n"})
+    async with garden.one.running():
+        await garden.becomes("Leek", "Kale", "New")
+        assert await garden.versions("Leek") == 2
+        assert await garden.versions("Kale") == 1
+        was = await garden.one.daemon.folders.unfollow(str(garden.folder))
+        assert was.files == 3
+        assert (await garden.one.daemon.folders.listed()).folders == ()
+
+
+async def test_secrets_and_files_in_doubt_stay_narrow(tmp_path: Path) -> None:
+    own = "---\naudience: private\n---\n# Own\n"
+    files = {"own.md": own, "leek.md": LEEK, ".pknignore": "drafts\n"}
+    async with following(tmp_path, files, audience="public") as garden:
+        write(
+            garden.folder,
+            {
+                # An editor that fails may lose the front matter.
+                "own.md": "# Own\n\nMore.\n",
+                "leek.md": "",
+                "drafts/one.md": "# Draft\n",
+                "id_ed25519": SECRET,
+                "open.md": "# Open\n",
+            },
+        )
+        await garden.rests()
+        items = await garden.items()
+        assert {one for one in items if not one.startswith("Last")} == {"Own", "Leek", "Open"}
+        assert (items["Own"].audience, items["Open"].audience) == ("private", "public")
+        assert await garden.versions("Own") == 2
+        assert await garden.versions("Leek") == 1
+        state = await garden.state()
+        assert {Path(one.path).name for one in state.notes} == {"own.md", "leek.md"}
+        assert {Path(one.path).name for one in state.ignored if one.note != "hidden"} == {
+            "id_ed25519",
+            "drafts",
+        }
+
+
+async def test_a_picture_goes_out_with_the_note_that_shows_it(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": LEEK}) as garden:
+        write(garden.folder, {"img/leek 1.png": PICTURE})
+        text = "---\naudience: private\n---\n# Own\n\n![](img/leek%201.png)\n"
+        for number in range(8):
+            # Somebody still writes.
+            write(garden.folder, {"own.md": text + "More. " * number})
+            await asyncio.sleep(REST / 2)
+        await garden.becomes("Leek", "Own", "leek 1.png")
+        assert (await garden.items())["leek 1.png"].audience == "private"
+
+
+async def test_only_one_of_two_nested_folders_is_followed(tmp_path: Path) -> None:
+    async with following(tmp_path, {"a/leek.md": LEEK}) as garden:
+        inner = Garden(garden.one, garden.folder / "a")
+        try:
+            await inner.follow()
+        except DomainError as error:
+            assert "inside" in error.message
+        else:
+            raise AssertionError
+
+
+async def test_an_earlier_state_that_comes_back_is_a_change(tmp_path: Path) -> None:
+    async with following(tmp_path, {"bed/leek.md": LEEK, "kale.md": KALE}) as garden:
+        bed = garden.folder / "bed"
+        shutil.copytree(bed, tmp_path / "backup")
+        write(bed, {"leek.md": "# Spoiled\n"})
+        await garden.becomes("Kale", "Spoiled")
+        shutil.rmtree(bed)
+        shutil.copytree(tmp_path / "backup", bed)
+        await garden.becomes("Kale", "Leek")
+        # The folder is another one now, and is watched too.
+        for title in ("Onion", "Garlic"):
+            write(bed, {"leek.md": f"# {title}\n"})
+            await garden.becomes("Kale", title)
+
+
+async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
+    names = ["caf\u00e9", "cafe\u0301", "x" * 252, "-rf", "two\nlines", "Twin", "twin"]
+    async with following(tmp_path, {"kale.md": KALE}) as garden:
+        notes = garden.folder
+        os.mkfifo(notes / "pipe.md")
+        outside = write(tmp_path / "outside", {"diary.md": "# Diary\n"})
+        (notes / "link.md").symlink_to(outside / "diary.md")
+        (notes / "links").symlink_to(outside)
+        write(notes, {"empty.md": "", **{f"{name}.md": f"# Note {n}\n" for n, name in enumerate(names)}})
+        # Some disks take twins for one file.
+        titles = {(notes / f"{name}.md").read_text()[2:].strip() for name in names}
+        await garden.becomes("Kale", *titles)
+        write(notes, {"locked.md": LEEK})
+        (notes / "locked.md").chmod(0)
+        write(notes, {"kale.md": "# Chard\n"})
+        await until_so("the others", partial(garden.has, "Chard"), True)
+        (notes / "locked.md").chmod(0o600)
+        await garden.becomes("Chard", "Leek", *titles)
+
+
+async def test_a_picture_waits_for_a_note_that_changes_as_it_is_imported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with following(tmp_path, {"leek.md": LEEK}) as garden:
+        read = Survey.read
+
+        def read_and_save(survey: Survey, db: sqlite3.Connection, paths: list[Path]) -> None:
+            read(survey, db, paths)
+            monkeypatch.setattr(Survey, "read", read)
+            write(garden.folder, {"new/diary.md": DIARY + "More.\n"})
+
+        monkeypatch.setattr(Survey, "read", read_and_save)
+        write(tmp_path / "new", {"scan.png": PICTURE, "diary.md": DIARY}).rename(garden.folder / "new")
+        await garden.becomes("Leek", "Diary", "scan.png")
+        assert (await garden.items())["scan.png"].audience == "private"
+
+
+def test_attached_texts_wait_for_their_note_as_pictures_do(tmp_path: Path) -> None:
+    files = {"letter.html": '<img src="scan.png">', "scan.png": "", "chat.txt": "See list.txt"}
+    others = {"leek.md": LEEK, "list.txt": "Milk"}
+    write(tmp_path, {**files, **others, "diary.md": "[a](letter.html) [b](chat.txt) [c](leek.md)"})
+    held = shown_by_waiting([str(tmp_path / name) for name in files | others], [str(tmp_path / "diary.md")])
+    assert {Path(path).name for path in held} == set(files)

@@ -1,0 +1,78 @@
+"""What the last import brought in."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from functools import partial
+from pathlib import Path
+
+from pkn_cli.client import ControlClient
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.storage.store.sources.imports import KEPT, begin_import, last_import, note_imported
+from tests.e2e.inside import Inside
+
+
+async def imported(one: Inside, *paths: Path) -> None:
+    def run() -> None:
+        client = ControlClient(one.folder, start_hint="")
+        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(path) for path in paths]})
+        assert last["summary"]["failed"] == []
+
+    await asyncio.to_thread(run)
+
+
+async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -> None:
+    ann, notes, more = Inside("Ann", tmp_path), tmp_path / "notes", tmp_path / "more"
+    for folder, names in ((notes, ("leek", "kale")), (more, ("pear", "plum"))):
+        folder.mkdir()
+        for name in names:
+            (folder / f"{name}.md").write_text(f"# {name}\n")
+    async with ann.running() as daemon:
+        assert ann.env.store.read_now(last_import) is None
+        await imported(ann, notes)
+        (notes / "leek.md").write_text("# leek\n\nA new version.\n")
+        await imported(ann, notes, more)
+        ids = {one.title: one.id for one in (await daemon.items.listed(ListFilter())).items}
+        # An import that brings nothing new takes nobody's place.
+        await imported(ann, notes, more)
+        last = ann.env.store.read_now(last_import)
+        assert last is not None and last.paths == (notes, more)
+        assert {cid_text(item) for item in last.items} == {ids["pear"], ids["plum"]}
+        await daemon.items.retract(ids["pear"])
+        last = ann.env.store.read_now(last_import)
+        assert last is not None and [cid_text(item) for item in last.items] == [ids["plum"]]
+
+
+async def test_only_the_last_imports_are_remembered(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    odd = Path(os.fsdecode(b"/caf\xe9"))
+    async with ann.running():
+        for number in range(KEPT + 5):
+            run = await ann.env.store.write(partial(begin_import, began=number, paths=[odd]))
+            await ann.env.store.write(partial(note_imported, number=run, items=[Cid(b"x" * 36)]))
+        runs, items = ann.env.store.read_now(
+            lambda db: (
+                db.execute("SELECT count(*) FROM import_run").fetchone()[0],
+                db.execute("SELECT count(*) FROM import_item").fetchone()[0],
+            )
+        )
+        assert (runs, items) == (KEPT, KEPT)
+        last = ann.env.store.read_now(last_import)
+        assert last is not None and (last.began, last.paths, last.items) == (KEPT + 4, (odd,), ())
+
+
+async def test_the_name_of_a_retracted_file_is_in_no_file_of_the_home(tmp_path: Path) -> None:
+    ann, note, folder = Inside("Ann", tmp_path), tmp_path / "zanzibarine.md", tmp_path / "quokkaland"
+    folder.mkdir()
+    note.write_text("# One\n")
+    (folder / "other.md").write_text("# Other\n")
+    async with ann.running() as daemon:
+        await imported(ann, note)
+        await imported(ann, folder)
+        for one in (await daemon.items.listed(ListFilter())).items:
+            await daemon.items.retract(one.id)
+        assert await ann.env.store.erase_traces()
+        data = b"".join(path.read_bytes() for path in ann.folder.rglob("*") if path.is_file())
+    assert b"zanzibarine" not in data and b"quokkaland" not in data
