@@ -15,8 +15,9 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields
 from pkn_cli.reading import read
 from pkn_cli.service.manager import installed
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Peers
-from pkn_protocol.control.status import Status
+from pkn_protocol.control.status import Alert, Alerts, Status
 
 
 @command(
@@ -59,6 +60,7 @@ def _findings(app: App) -> Iterator[Finding]:
         status = read(Status, app.client.get(path_of("status")))
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.state(status, app.typed)
+        yield from (Finding(one.code, one.text, one.next) for one in _alerts(app))
         if status.clock_off_s is None:
             yield machine.clock(app.home)
         if status.removed:
@@ -73,6 +75,16 @@ def _findings(app: App) -> Iterator[Finding]:
     yield machine.disk(app.home)
     yield machine.keys(app.home)
     yield machine.service(installed(app.home), app.typed)
+
+
+def _alerts(app: App) -> tuple[Alert, ...]:
+    try:
+        return read(Alerts, app.client.get(path_of("alerts"))).alerts
+    except Failure as failure:
+        # An older daemon has no alerts.
+        if failure.code == ErrorCode.NO_SUCH_ROUTE:
+            return ()
+        raise
 
 
 COMMAND = doctor

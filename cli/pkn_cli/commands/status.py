@@ -59,6 +59,11 @@ def status(app: App) -> None:
             ("backup", _backup(about.backup)),
         ]
     )
+    for alert in about.alerts:
+        app.say()
+        app.advise(f"{alert.code}: {alert.text}")
+        if alert.next:
+            app.say(f"  → {harmless(alert.next)}")
     if about.author_secret_on_disk and about.recovered is None and is_due(app.home, "recovery-words"):
         app.say()
         app.advise(

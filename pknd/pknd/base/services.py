@@ -69,7 +69,7 @@ from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
 from pkn_protocol.control.people import ConnectRequest, Peer, Peers, People, Person, Readable
 from pkn_protocol.control.query import QueryRequest, QueryResult
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
-from pkn_protocol.control.status import Identity, LogEntry, Setting, Settings, Status
+from pkn_protocol.control.status import Alert, Identity, LogEntry, Setting, Settings, Status
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import (
     ImportRequest,
@@ -106,6 +106,9 @@ class QueryUpdate:
 
 class StatusService(Protocol):
     async def status(self) -> Status: ...
+
+    async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
+        """Collect what needs the user's attention; `thorough` adds the checks that take long."""
 
 
 class IdentityService(Protocol):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Awaitable, Callable, Iterable
 from importlib.metadata import version
 
-from pkn_protocol.control.status import Status
+from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.records.ids import did_key
 from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
@@ -21,6 +22,8 @@ from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.records.retention import usage
+
+Check = Callable[[], Awaitable[Iterable[Alert]]]
 
 
 class StatusReport:
@@ -50,6 +53,17 @@ class StatusReport:
         self._clocks = clocks
         self._backups = backups
         self._since = env.monotonic()
+        self._checks: list[tuple[Check, bool]] = []
+
+    def add_check(self, check: Check, *, slow: bool = False) -> None:
+        """Add a source of alerts. It runs for each status and first page; a `slow` one for doctor only."""
+        self._checks.append((check, slow))
+
+    async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
+        # The damage is told by itself, and a check could fail on it.
+        if self._env.store.is_damaged:
+            return ()
+        return tuple([one for check, slow in self._checks if thorough or not slow for one in await check()])
 
     async def status(self) -> Status:
         await self._env.store.looked()
@@ -85,4 +99,5 @@ class StatusReport:
             backup=await self._backups.state(),
             reach=self._directory.reachability(),
             removed=(me, self._env.keys.device) in self._people.view.removed,
+            alerts=await self.alerts(),
         )

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/status`, `/v1/identity`, `/v1/log`, `/v1/config` and `/v1/shutdown`."""
+"""Shapes of `/v1/status`, `/v1/alerts`, `/v1/identity`, `/v1/log`, `/v1/config` and `/v1/shutdown`."""
 
 from __future__ import annotations
 
@@ -37,6 +37,24 @@ class NightlyBackup:
     folder: str
     made: int | None
     problem: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Alert:
+    """Something that needs the user's attention, for as long as it lasts.
+
+    `code` is a short stable name, and more may come. `text` is a sentence without a full stop. `next` says
+    what to do; an alert without it is information, and no fault.
+    """
+
+    code: str
+    text: str
+    next: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Alerts:
+    alerts: tuple[Alert, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +98,7 @@ class Status:
     backup: NightlyBackup | None = None
     reach: Reachability | None = None
     removed: bool = False
+    alerts: tuple[Alert, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

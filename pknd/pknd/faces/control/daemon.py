@@ -9,7 +9,7 @@ from contextlib import aclosing
 from aiohttp import web
 
 from pkn_protocol.control.codec import Json, to_json
-from pkn_protocol.control.status import Stopping
+from pkn_protocol.control.status import Alerts, Stopping
 from pknd.base.log import HISTORY_EVENTS
 from pknd.base.services import Lifecycle, LogService, StatusService
 from pknd.faces.control.replies import Streams, reply
@@ -25,6 +25,10 @@ def routes(
         Parameters(request).done()
         return reply(await status.status())
 
+    async def show_alerts(request: web.Request) -> web.StreamResponse:
+        Parameters(request).done()
+        return reply(Alerts(await status.alerts(thorough=True)))
+
     async def shut_down(request: web.Request) -> web.StreamResponse:
         lifecycle.stop()
         return reply(Stopping(True, os.getpid()))
@@ -39,6 +43,7 @@ def routes(
 
     return [
         web.get("/v1/status", show_status),
+        web.get("/v1/alerts", show_alerts),
         web.post("/v1/shutdown", shut_down),
         web.get("/v1/log", show_log),
     ]

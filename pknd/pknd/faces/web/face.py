@@ -16,6 +16,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
+from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.services import Services
 from pknd.faces.web.advice import way_on
@@ -137,6 +138,8 @@ class Face:
             "listed": listed,
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": counted,
+            "way": way_on,
+            "in_words": in_words,
         }
         self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES}
 

@@ -12,6 +12,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest, field, go_to
@@ -57,6 +58,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         watches=watches.watches,
         notes=sum(one.items for one in near.people),
         problems=services.problems(),
+        alerts=[one for one in await services.status.alerts() if in_words(one.next)],
         strangers=[one for one in near.people if one.distance is None and one.online],
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
     )
