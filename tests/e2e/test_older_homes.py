@@ -5,7 +5,12 @@ for trusted people, a file of 70,000 bytes, and a note that was retracted.
 
 `homes/schema-5.tar.gz` has two people who trust each other, and the folder `notes` that Anna imported: notes
 for all three audiences (one says `draft: true` and went to trusted people), a file, a public note that was
-edited, a question, and a retracted note. The keys of all of them belong to nobody.
+edited, a question, and a retracted note.
+
+`homes/schema-20.tar.gz` has the same two people and three imported notes, one of them private. Their circle
+`choir` has a page of Anna's, with an edit and a comment of Bruno's.
+
+The keys of all of them belong to nobody.
 """
 
 from __future__ import annotations
@@ -23,9 +28,8 @@ HOMES = Path(__file__).parent / "homes"
 AUTHOR = "did:key:z6MkeoJgSxh4ptZePDXaLJj266R1j9Avj2znQGBv2mW4QsAG"
 
 
-@pytest.fixture
-def anna_and_bruno(tmp_path: Path) -> tuple[Node, Node]:
-    with tarfile.open(HOMES / "schema-5.tar.gz") as archive:
+def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
+    with tarfile.open(HOMES / f"schema-{schema}.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
     for name in ("anna", "bruno"):
         (tmp_path / name).chmod(0o700)
@@ -71,8 +75,8 @@ def test_what_an_older_home_holds_can_be_published_on(ada: Node, tmp_path: Path)
         assert ada.titles("airships") == ["The boundary layer"]
 
 
-def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(anna_and_bruno: tuple[Node, Node]) -> None:
-    anna, bruno = anna_and_bruno
+def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(tmp_path: Path) -> None:
+    anna, bruno = anna_and_bruno(tmp_path, 5)
     with running(anna, bruno):
         assert anna.pkn("status")["items"] == 8
         assert bruno.pkn("status")["items"] == 7
@@ -83,6 +87,20 @@ def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(anna_and_bruno: tup
         bruno.connect(anna)
         anna.publish("Sow the medlar pips in autumn.")
         wait_for("the new note to reach the old friend", lambda: bruno.titles("pips") != [])
+
+
+def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> None:
+    anna, bruno = anna_and_bruno(tmp_path, 20)
+    with running(anna, bruno):
+        assert (anna.titles("safe"), bruno.titles("safe")) == (["Ledger"], [])
+        for node in (anna, bruno):
+            assert node.pkn("verify")["bad"] == []
+            assert node.titles("frost") == ["Leek"]
+            assert node.titles("Thursdays") == node.titles("madrigals") == ["Rehearsals"]
+            assert node.titles("walrus") == []
+        bruno.connect(anna)
+        bruno.publish("The concert is in the orangery.", "--to", "choir")
+        wait_for("the new note to reach the circle", lambda: anna.titles("orangery") != [])
 
 
 def test_a_home_that_waits_for_its_update_is_backed_up_with_its_large_files(
