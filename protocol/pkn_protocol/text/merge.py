@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import TypeVar, cast
+from typing import TypeVar
 
-from merge3 import Merge3, SequenceMatcherProtocol
-
-from pkn_protocol.text.matching import LineMatcher, lines_of
+from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
+from pkn_protocol.text.matching import lines_of
 from pkn_protocol.values import value_class
 
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
@@ -30,12 +29,6 @@ class MergedText:
     conflicts: int = 0
 
 
-@value_class
-class _Conflict:
-    one: Sequence[str]
-    other: Sequence[str]
-
-
 def merge_texts(
     base: str | None, one: str, other: str, names: tuple[str, str] = ("one version", "the other")
 ) -> MergedText:
@@ -49,7 +42,7 @@ def merge_texts(
     lines: list[str] = []
     conflicts = 0
     for part in _parts(base, one, other):
-        if isinstance(part, _Conflict):
+        if isinstance(part, Conflict):
             conflicts += 1
             lines += [f"{_BEGIN} {names[0]}", *part.one, _MIDDLE, *part.other, f"{_END} {names[1]}"]
         else:
@@ -64,7 +57,7 @@ def merge_bases(base: str | None, one: str, other: str) -> str:
     """
     lines: list[str] = []
     for part in _parts(base, one, other):
-        lines += [_DISPUTED] if isinstance(part, _Conflict) else part
+        lines += [_DISPUTED] if isinstance(part, Conflict) else part
     return "\n".join(lines)
 
 
@@ -88,43 +81,27 @@ def merge_tags(base: Sequence[str], versions: Sequence[Sequence[str]]) -> tuple[
     return tuple(tag for tag in every if tag not in base or all(tag in tags for tags in versions))
 
 
-def _parts(base: str | None, one: str, other: str) -> Iterator[Sequence[str] | _Conflict]:
+def _parts(base: str | None, one: str, other: str) -> Iterator[Sequence[str] | Conflict]:
     a, b = lines_of(one), lines_of(other)
     if a == b:
         yield a
         return
-    before = [] if base is None else lines_of(base)
-    merge = _merge3(before, a, b)
-    for region in merge.merge_regions():
-        if region[0] == "conflict":
-            _, base_from, base_to, a_from, a_to, b_from, b_to = region
-            if base is not None:
-                was = before[base_from:base_to]
-                joined = _by_sentences(was, a[a_from:a_to], b[b_from:b_to])
-                if joined is not None:
-                    yield joined
-                    continue
-            # Lines that both sides have in common need no decision.
-            for piece in merge.reprocess_merge_regions(iter([region])):
-                if piece[0] == "conflict":
-                    yield _Conflict(a[piece[3] : piece[4]], b[piece[5] : piece[6]])
-                else:
-                    yield a[piece[1] : piece[2]]
+    for chunk in diff3([] if base is None else lines_of(base), a, b):
+        if not isinstance(chunk, Conflict):
+            yield chunk
+        elif base is not None and (joined := _by_sentences(chunk)) is not None:
+            yield joined
         else:
-            yield {"unchanged": before, "b": b}.get(region[0], a)[region[1] : region[2]]
+            yield from narrowed(chunk)
 
 
-def _merge3(base: Sequence[str], one: Sequence[str], other: Sequence[str]) -> Merge3[str]:
-    return Merge3(base, one, other, sequence_matcher=cast("type[SequenceMatcherProtocol[str]]", LineMatcher))
-
-
-def _by_sentences(base: Sequence[str], one: Sequence[str], other: Sequence[str]) -> list[str] | None:
+def _by_sentences(conflict: Conflict) -> list[str] | None:
     """Merge lines that both sides changed by their sentences: a paragraph is often one line. None where both
     changed the same or neighbouring ones."""
-    merge = _merge3(*(_SENTENCE.split("\n".join(lines)) for lines in (base, one, other)))
+    sides = (conflict.base, conflict.one, conflict.other)
     found: list[str] = []
-    for group in merge.merge_groups():
-        if group[0] == "conflict":
+    for chunk in diff3(*(_SENTENCE.split("\n".join(lines)) for lines in sides)):
+        if isinstance(chunk, Conflict):
             return None
-        found += group[1]
+        found += chunk
     return "".join(found).split("\n")

@@ -1,0 +1,56 @@
+"""Three-way merge of sequences (diff3).
+
+An element of the base that both sides have kept is stable. Between two stable elements lies one chunk of each
+sequence. A chunk that one side changed is taken, and one that both changed differently is a conflict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pkn_protocol.text.matching import LineMatcher
+from pkn_protocol.values import value_class
+
+
+@value_class
+class Conflict:
+    """A chunk of the base, and the two different chunks that replace it."""
+
+    base: list[str]
+    one: list[str]
+    other: list[str]
+
+
+def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[str] | Conflict]:
+    """Yield the merged sequence in chunks.
+
+    Raises:
+        TooDifferent: comparing the sequences would take too long.
+    """
+    in_one, in_other = _kept(base, one), _kept(base, other)
+    stable = [(index, in_one[index], in_other[index]) for index in in_one if index in in_other]
+    base_from = one_from = other_from = 0
+    for base_to, one_to, other_to in (*stable, (len(base), len(one), len(other))):
+        was, a, b = base[base_from:base_to], one[one_from:one_to], other[other_from:other_to]
+        if b in (was, a):
+            yield a
+        elif a == was:
+            yield b
+        else:
+            yield Conflict(was, a, b)
+        yield base[base_to : base_to + 1]
+        base_from, one_from, other_from = base_to + 1, one_to + 1, other_to + 1
+
+
+def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
+    """Split a conflict at the elements that both sides share: these need no decision."""
+    one, other = conflict.one, conflict.other
+    for tag, one_from, one_to, other_from, other_to in LineMatcher(None, one, other).get_opcodes():
+        chunk = one[one_from:one_to]
+        yield chunk if tag == "equal" else Conflict([], chunk, other[other_from:other_to])
+
+
+def _kept(base: Sequence[str], changed: Sequence[str]) -> dict[int, int]:
+    """Map the position of each kept element to its new position, in order."""
+    blocks = LineMatcher(None, base, changed).get_matching_blocks()
+    return {old + step: new + step for old, new, length in blocks for step in range(length)}

@@ -1,0 +1,64 @@
+"""Check of the licences of all that is installed with pkn: `python -m tests.packaging.licences`.
+
+pkn is under Apache-2.0, and a GPL dependency would put each bundle of it under the GPL.
+A licence that this check does not know is refused too.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import tomllib
+from collections.abc import Iterable, Iterator
+from importlib.metadata import Distribution, distribution
+from pathlib import Path
+
+from packaging.requirements import Requirement
+
+_GPL = re.compile(r"\bA?GPL|GNU (Affero )?General Public", re.IGNORECASE)
+_ALLOWED = re.compile(r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain)")
+
+
+def refusals(requirements: Iterable[str]) -> list[str]:
+    """Name each direct or indirect dependency whose licence is not allowed."""
+    stated = {package.name: _licence(package) for package in _dependencies(requirements)}
+    return [
+        f'{name} has the licence "{licence}"; use a library under a permissive licence, the MPL or the LGPL'
+        for name, licence in sorted(stated.items())
+        if not _is_allowed(licence)
+    ]
+
+
+def _is_allowed(licence: str) -> bool:
+    choices = [licence] if " AND " in licence else licence.split(" OR ")
+    return any(_ALLOWED.search(choice) and not _GPL.search(choice) for choice in choices)
+
+
+def _licence(package: Distribution) -> str:
+    fields = package.metadata
+    classifiers = [line for line in fields.get_all("Classifier", []) if line.startswith("License ::")]
+    # The old field may hold a whole licence, whose text names other licences.
+    headings = [text.strip().partition("\n")[0] for text in fields.get_all("License", [])]
+    return ", ".join(fields.get_all("License-Expression") or [*classifiers, *headings])
+
+
+def _dependencies(requirements: Iterable[str]) -> Iterator[Distribution]:
+    waiting = [(line, "") for line in requirements]
+    seen = set()
+    while waiting:
+        line, extra = waiting.pop()
+        wanted = Requirement(line)
+        if line in seen or (wanted.marker and not wanted.marker.evaluate({"extra": extra})):
+            continue
+        seen.add(line)
+        package = distribution(wanted.name)
+        yield package
+        waiting += [(needed, extra) for needed in package.requires or () for extra in ("", *wanted.extras)]
+
+
+if __name__ == "__main__":
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
+    extras = [
+        line for name, lines in project["optional-dependencies"].items() if name != "dev" for line in lines
+    ]
+    sys.exit("\n".join(refusals([*project["dependencies"], *extras])) or None)

@@ -1,0 +1,37 @@
+"""`make check` refuses a GPL library, however it comes in and however it states its licence."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.packaging.licences import refusals
+
+
+@pytest.mark.parametrize(
+    ("field", "is_refused"),
+    [
+        ("License-Expression: GPL-2.0-or-later", True),
+        ("License-Expression: AGPL-3.0-only", True),
+        ("License-Expression: (MIT OR ISC) AND GPL-3.0-only", True),
+        ("Classifier: License :: OSI Approved :: GNU General Public License v3 (GPLv3)", True),
+        ("License: GPLv2+", True),
+        ("Summary: states no licence", True),
+        ("License-Expression: LGPL-2.1-or-later", False),
+        ("License-Expression: MPL-1.1 OR GPL-2.0-only", False),
+        ("License: BSD", False),
+    ],
+)
+def test_the_licence_of_an_indirect_dependency_counts(
+    field: str, is_refused: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, fields in {
+        "outer": 'License: MIT\nRequires-Dist: inner; extra == "all"',
+        "inner": field,
+    }.items():
+        (folder := tmp_path / f"{name}-1.dist-info").mkdir()
+        (folder / "METADATA").write_text(f"Name: {name}\nVersion: 1\n{fields}\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert refusals(["outer"]) == []
+    assert [line.split()[0] for line in refusals(["outer[all]"])] == (["inner"] if is_refused else [])
