@@ -232,7 +232,11 @@ class Daemon:
         # Reading a long PDF for the index takes seconds, for which no other file has to wait.
         self.index_media = MediaReader()
         self.feed_reader = FeedReader()
-        self.http = HttpClient(f"pkn/{version('pknd')}")
+        self.http = HttpClient(
+            f"pkn/{version('pknd')}",
+            proxy=lambda: config.config.proxy,
+            intranet=lambda: config.config.intranet or (),
+        )
         self.page_fetcher = PageFetcher(self.http, self.media.reader)
         self.publisher = Publisher(
             env,

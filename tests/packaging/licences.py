@@ -16,7 +16,9 @@ from pathlib import Path
 from packaging.requirements import Requirement
 
 _GPL = re.compile(r"\bA?GPL|GNU (Affero )?General Public", re.IGNORECASE)
-_ALLOWED = re.compile(r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain)")
+_ALLOWED = re.compile(
+    r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain)"
+)
 
 
 def refusals(requirements: Iterable[str]) -> list[str]:

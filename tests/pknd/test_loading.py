@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import ssl
 import subprocess
 import sys
 import threading
-from datetime import UTC, datetime, timedelta
 from functools import partial
 from http.server import HTTPServer, SimpleHTTPRequestHandler
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-
 from tests.e2e.harness import Node, running
+from tests.pknd.formats.http_client.site import certificate
 
 ON_DEMAND = {
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),
@@ -32,7 +27,7 @@ def test_the_daemon_starts_without_the_libraries_of_single_features() -> None:
 
 
 def test_web_servers_are_verified_by_the_systems_authorities(tmp_path: Path) -> None:
-    known, unknown = _certificate(tmp_path / "known.pem"), _certificate(tmp_path / "unknown.pem")
+    known, unknown = certificate(tmp_path / "known.pem"), certificate(tmp_path / "unknown.pem")
     (tmp_path / "feed.xml").write_text('<rss version="2.0"><channel><title>Wings</title></channel></rss>')
     node = Node("Anna", tmp_path)
     node.forks = None
@@ -53,14 +48,3 @@ def _add_feed(node: Node, certificate: Path) -> subprocess.CompletedProcess[str]
             return node.run("feed", "add", f"https://127.0.0.1:{server.server_port}/feed.xml")
         finally:
             server.shutdown()
-
-
-def _certificate(path: Path) -> Path:
-    key, now, day = Ed25519PrivateKey.generate(), datetime.now(UTC), timedelta(days=1)
-    name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
-    address = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
-    signed = builder.add_extension(address, critical=False).sign(key, None)
-    secret = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    path.write_bytes(signed.public_bytes(Encoding.PEM) + secret)
-    return path

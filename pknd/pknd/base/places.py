@@ -5,7 +5,10 @@ from __future__ import annotations
 import ipaddress
 from enum import IntEnum
 
-_LOCAL_NAMES = (".local", ".lan", ".home", ".home.arpa", ".internal", ".intranet", ".fritz.box")
+_LOCAL_NAMES = (
+    *("local", "localdomain", "lan", "home", "home.arpa", "fritz.box"),
+    *("corp", "intern", "internal", "intra", "intranet", "private"),
+)
 """Endings that no public registry gives out, and that routers and companies use."""
 _NAT64 = ipaddress.ip_network("64:ff9b::/96")
 """Its last 32 bits are an IPv4 address (RFC 6052)."""
@@ -38,12 +41,13 @@ def place_of_ip(address: str) -> Place:
     return Place.INTERNET if ip.is_global and not ip.is_multicast else Place.PRIVATE_NETWORK
 
 
-def place_of_host(host: str) -> Place:
-    """Classify the host of a web address by its form alone, without asking for its IP address."""
+def place_of_host(host: str, intranet: tuple[str, ...] = ()) -> Place:
+    """Classify the host of a web address by its form alone. `intranet` has the user's own domains."""
     try:
         return place_of_ip(host)
     except ValueError:
         name = host.rstrip(".").lower()
     if name == "localhost" or name.endswith(".localhost"):
         return Place.THIS_MACHINE
-    return Place.PRIVATE_NETWORK if "." not in name or name.endswith(_LOCAL_NAMES) else Place.INTERNET
+    is_local = any(f".{name}".endswith(f".{domain}") for domain in (*_LOCAL_NAMES, *intranet))
+    return Place.PRIVATE_NETWORK if is_local or "." not in name else Place.INTERNET

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import ssl
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -14,7 +15,17 @@ _FILE = "SSL_CERT_FILE"
 @cache
 def verifying_context() -> ssl.SSLContext:
     """Return the TLS settings for web servers. The first call blocks."""
-    context = ssl.create_default_context()
+    # Not `create_default_context`: from Python 3.13 on it refuses many companies' authorities.
+    file = ssl.get_default_verify_paths().cafile
+    if file is not None and (sys.platform == "linux" or _FILE in os.environ):
+        # truststore would read the same file again for each connection, on the event loop.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_default_certs()
+    else:
+        import truststore
+
+        context = truststore.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.set_alpn_protocols(("http/1.1",))
     return context
 

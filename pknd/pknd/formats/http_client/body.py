@@ -8,10 +8,11 @@ from collections.abc import Awaitable, Callable
 import aiohttp
 
 _CHUNK_BYTES = 64 * 1024
-_GZIP_OR_ZLIB = 32 + zlib.MAX_WBITS
 PACKED = "gzip"
 """The encoding that we ask for. Servers call it by several names, and some send it unasked."""
 _PACKED_NAMES = frozenset({PACKED, "x-gzip", "deflate"})
+_UNREADABLE = frozenset({"br", "zstd", "compress", "x-compress"})
+"""Other names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them."""
 Sink = Callable[[bytes], Awaitable[None]]
 """Receiver of the parts of a body that is too large for memory."""
 
@@ -33,12 +34,14 @@ async def read_body(response: aiohttp.ClientResponse, most: int) -> bytes:
         TooLong, BadBody, aiohttp.ClientError
     """
     encoding = response.headers.get("Content-Encoding", "identity").strip().lower()
-    if encoding not in _PACKED_NAMES and encoding not in ("identity", ""):
+    if encoding in _UNREADABLE or "," in encoding:
         raise BadBody(encoding)
-    unpacker = zlib.decompressobj(_GZIP_OR_ZLIB) if encoding in _PACKED_NAMES else None
+    unpacker = None
     body = bytearray()
     received = 0
     async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
+        if not received and encoding in _PACKED_NAMES:
+            unpacker = zlib.decompressobj(_window_bits(encoding, chunk[0]))
         received += len(chunk)
         try:
             # One byte more than there is room for shows that the body is too long.
@@ -49,9 +52,15 @@ async def read_body(response: aiohttp.ClientResponse, most: int) -> bytes:
             raise TooLong
         if unpacker is not None and unpacker.eof:
             break
-    if unpacker is not None and received and not unpacker.eof:
+    if unpacker is not None and not unpacker.eof:
         raise BadBody(encoding)
     return bytes(body)
+
+
+def _window_bits(encoding: str, first_byte: int) -> int:
+    """Tell zlib which frame to expect. Some servers send "deflate" without any."""
+    has_frame = encoding != "deflate" or first_byte == 0x1F or first_byte & 0x0F == zlib.DEFLATED
+    return 32 + zlib.MAX_WBITS if has_frame else -zlib.MAX_WBITS
 
 
 async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -> None:
@@ -60,7 +69,9 @@ async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -
     Raises:
         TooLong, BadBody, aiohttp.ClientError
     """
-    if (encoding := response.headers.get("Content-Encoding", "").strip().lower()) in _PACKED_NAMES:
+    if (
+        encoding := response.headers.get("Content-Encoding", "").strip().lower()
+    ) in _PACKED_NAMES | _UNREADABLE:
         raise BadBody(encoding)
     received = 0
     async for chunk in response.content.iter_any():

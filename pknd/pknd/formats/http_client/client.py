@@ -1,8 +1,6 @@
 """Client that fetches one web address within limits: pages for bookmarks, and feeds.
 
-It keeps no cookies and sends no referrer. Redirects and DNS answers never lead it from the internet into a
-private network, nor from there to this machine. That is checked for each IP address just before the
-connection.
+It keeps no cookies and sends no referrer. `guard.py` says which networks it enters.
 """
 
 from __future__ import annotations
@@ -10,9 +8,9 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Callable, Collection
+from contextlib import AsyncExitStack, suppress
 
 import aiohttp
-from aiohttp import AddrInfoType
 from aiohttp.abc import AbstractResolver
 from yarl import URL
 
@@ -22,12 +20,22 @@ from pknd.base.places import Place, place_of_host, place_of_ip
 from pknd.base.sizes import format_size
 from pknd.formats.http_client.authorities import verifying_context
 from pknd.formats.http_client.body import PACKED, BadBody, Sink, TooLong, read_body, stream_body
-from pknd.formats.http_client.failures import TOO_NEAR, FetchError, broken, refused
+from pknd.formats.http_client.failures import FetchError, broken, refused
+from pknd.formats.http_client.guard import Guard
+from pknd.formats.http_client.proxies import proxy_for
+from pknd.formats.http_client.urls import redirect_target, web_address
 
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
 _PERMANENT = frozenset({301, 308})
 _CONNECT_SECONDS = 10
 _SILENT_SECONDS = 15
+_LOOKUP_SECONDS = 2
+"""Behind a proxy, the local DNS server may never answer for public names."""
+_HEADER_BYTES = 128 * 1024
+"""Longest header. Large sites send security policies of tens of kilobytes."""
+_KEPT_HEADER_CHARS = 1024
+_WITH_CONTENT = frozenset({200, 203})
+"""A proxy that has changed an answer says 203."""
 
 
 @value_class
@@ -52,13 +60,16 @@ class Answer:
     """Answer of a web server.
 
     `address` is where the redirects led; `moved_to` the address to use from now on, if the server named one.
-    `place` is the nearest network that was used. `data` is None where nothing is new since `Validators`.
+    `place` is the farthest network that was used: addresses in the answer lead no nearer than that.
+    `is_private`: a server outside the internet took part.
+    `data` is None where nothing is new since `Validators`.
     `charset` is what the server says; `pknd.formats.capture.encodings.decode_page` copes with a wrong one.
     """
 
     address: str
     moved_to: str | None
     place: Place
+    is_private: bool
     media_type: str
     charset: str | None
     validators: Validators
@@ -72,6 +83,7 @@ _NO_VALIDATORS = Validators()
 class HttpClient:
     """Fetches web addresses; it has no state, so one serves the whole daemon.
 
+    `proxy` and `intranet` return the settings of these names.
     `resolver` and `place_of` are for tests, which reach nothing but their own machine.
     """
 
@@ -79,10 +91,14 @@ class HttpClient:
         self,
         agent: str,
         *,
+        proxy: Callable[[], str] = lambda: "off",
+        intranet: Callable[[], tuple[str, ...]] = tuple,
         resolver: Callable[[], AbstractResolver] = aiohttp.ThreadedResolver,
         place_of: Callable[[str], Place] = place_of_ip,
     ) -> None:
         self._agent = agent
+        self._proxy = proxy
+        self.intranet = intranet
         self._resolver = resolver
         self._place_of = place_of
 
@@ -104,16 +120,7 @@ class HttpClient:
             FetchError: there is no usable answer.
         """
         url = web_address(address)
-        guard = _Guard(self._place_of, found_in)
-        tls = await asyncio.to_thread(verifying_context)
-        # A connection that is used again would not be checked again.
-        connector = aiohttp.TCPConnector(
-            resolver=self._resolver(),
-            use_dns_cache=False,
-            force_close=True,
-            socket_factory=guard.open,
-            ssl=tls,
-        )
+        guard = Guard(self._place_of, found_in, self.intranet())
         headers = {
             "User-Agent": self._agent,
             "Accept": "*/*" if types is None else ", ".join((*types, "*/*;q=0.1")),
@@ -124,68 +131,112 @@ class HttpClient:
         if validators.last_modified is not None:
             headers["If-Modified-Since"] = validators.last_modified
         try:
-            async with (
-                asyncio.timeout(limits.seconds),
-                aiohttp.ClientSession(
-                    connector=connector,
-                    cookie_jar=aiohttp.DummyCookieJar(),
-                    headers=headers,
-                    auto_decompress=False,
-                    timeout=aiohttp.ClientTimeout(
-                        total=None, sock_connect=_CONNECT_SECONDS, sock_read=_SILENT_SECONDS
-                    ),
-                ) as session,
-            ):
-                return await _follow(session, url, guard, types, limits, sink)
+            return await self._follow(url, headers, guard, types, limits, sink)
+        except FetchError as error:
+            error.is_private = guard.is_private
+            raise
+
+    async def _follow(
+        self,
+        url: URL,
+        headers: dict[str, str],
+        guard: Guard,
+        types: Collection[str] | None,
+        limits: Limits,
+        sink: Sink | None,
+    ) -> Answer:
+        """Follow redirects to an answer."""
+        moved_to: URL | None = None
+        is_moved = True
+        try:
+            async with asyncio.timeout(limits.seconds):
+                for _ in range(limits.redirects + 1):
+                    guard.expect(url)
+                    async with AsyncExitStack() as stack:
+                        response = await self._request(stack, url, headers, guard)
+                        if response.status not in _REDIRECTS or "Location" not in response.headers:
+                            return await _read(response, guard, types, limits, moved_to, sink)
+                    url = redirect_target(url, response.headers["Location"])
+                    is_moved = is_moved and response.status in _PERMANENT
+                    moved_to = url if is_moved else moved_to
+        except (aiohttp.ClientError, ValueError) as error:
+            raise guard.refusal or broken(url.host or "", error) from error
         except TimeoutError as error:
             raise FetchError(
                 ErrorCode.TIMED_OUT, f"{url.host} did not answer completely within {limits.seconds:.0f} s"
             ) from error
+        raise FetchError(ErrorCode.UNREACHABLE, f"{url.host} redirects too often")
 
+    async def _request(
+        self, stack: AsyncExitStack, url: URL, headers: dict[str, str], guard: Guard
+    ) -> aiohttp.ClientResponse:
+        """Send one request, directly or through the proxy. `stack` closes the connection."""
+        tls = await asyncio.to_thread(verifying_context)
 
-async def _follow(
-    session: aiohttp.ClientSession,
-    url: URL,
-    guard: _Guard,
-    types: Collection[str] | None,
-    limits: Limits,
-    sink: Sink | None,
-) -> Answer:
-    """Follow redirects to an answer."""
-    moved_to: URL | None = None
-    is_moved = True
-    for _ in range(limits.redirects + 1):
-        host = url.host or ""
-        guard.expect(host)
+        async def send(proxy: URL | None) -> aiohttp.ClientResponse:
+            # A connector of its own: a connection that is used again would not be checked again.
+            connector = aiohttp.TCPConnector(
+                resolver=self._resolver(),
+                force_close=True,
+                socket_factory=guard.open if proxy is None else None,
+                ssl=tls,
+            )
+            session = aiohttp.ClientSession(
+                connector=connector,
+                cookie_jar=aiohttp.DummyCookieJar(),
+                auto_decompress=False,
+                timeout=aiohttp.ClientTimeout(sock_connect=_CONNECT_SECONDS, sock_read=_SILENT_SECONDS),
+                max_line_size=_HEADER_BYTES,
+                max_field_size=_HEADER_BYTES,
+            )
+            await stack.enter_async_context(session)
+            request = session.get(url, headers=headers, proxy=proxy, allow_redirects=False)
+            return await stack.enter_async_context(request)
+
+        if (proxy := await asyncio.to_thread(proxy_for, url, self._proxy())) is None:
+            return await send(None)
+        place = await self._place_behind_proxy(url.raw_host or "")
+        if place is not Place.INTERNET:
+            try:
+                return await send(None)
+            except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
+                # Some offices reach even their own servers only through the proxy.
+                if isinstance(error, aiohttp.ClientSSLError):
+                    raise
+        guard.enter(place)
         try:
-            async with session.get(url, allow_redirects=False) as response:
-                if response.status not in _REDIRECTS or "Location" not in response.headers:
-                    return await _read(response, guard, types, limits, moved_to, sink)
-                url = _target(url, response.headers["Location"])
-                is_moved = is_moved and response.status in _PERMANENT
-                moved_to = url if is_moved else moved_to
-        except (aiohttp.ClientError, ValueError) as error:
-            if guard.refused is not None:
-                raise _too_near(host, guard.refused) from error
-            raise broken(host, error) from error
-    raise FetchError(ErrorCode.UNREACHABLE, f"{url.host} redirects too often")
+            return await send(proxy)
+        except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
+            raise FetchError(
+                ErrorCode.UNREACHABLE, f"the proxy {proxy.host} is not reachable", "check the setting proxy"
+            ) from error
+
+    async def _place_behind_proxy(self, host: str) -> Place:
+        """Classify a host by its name and the local DNS, since a proxy does not say where it connects."""
+        places = [place_of_host(host, self.intranet())]
+        with suppress(OSError):  # Only the proxy knows the name.
+            async with asyncio.timeout(_LOOKUP_SECONDS):
+                found = await self._resolver().resolve(host, family=socket.AF_UNSPEC)
+            places += [self._place_of(one["host"]) for one in found]
+        return max(places)
 
 
 async def _read(
     response: aiohttp.ClientResponse,
-    guard: _Guard,
+    guard: Guard,
     types: Collection[str] | None,
     limits: Limits,
     moved_to: URL | None,
     sink: Sink | None,
 ) -> Answer:
     host, headers = response.url.host or "", response.headers
+    media_type = _plain(response.content_type) or "application/octet-stream"
     data = None
     if response.status != 304:
-        if response.status != 200:
-            raise refused(host, response)
-        if types is not None and response.content_type not in types:
-            raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {response.content_type}, not a page")
+        if response.status not in _WITH_CONTENT:
+            raise refused(host, response.status, response.headers)
+        if types is not None and media_type not in types:
+            raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {media_type}, not a page")
         try:
             if sink is None:
                 data = await read_body(response, limits.most_bytes)
@@ -201,80 +252,15 @@ async def _read(
     return Answer(
         address=str(response.url),
         moved_to=None if moved_to is None else str(moved_to),
-        place=guard.nearest,
-        media_type=response.content_type,
-        charset=response.charset,
-        validators=Validators(headers.get("ETag"), headers.get("Last-Modified")),
+        place=min(guard.used),
+        is_private=guard.is_private,
+        media_type=media_type,
+        charset=_plain(response.charset),
+        validators=Validators(_plain(headers.get("ETag")), _plain(headers.get("Last-Modified"))),
         data=data,
     )
 
 
-def web_address(address: str) -> URL:
-    """Read an address with http or https.
-
-    Raises:
-        FetchError: it is none.
-    """
-    try:
-        url = URL(address)
-        is_web = url.scheme in ("http", "https") and bool(url.host)
-    except ValueError:
-        is_web = False
-    if not is_web:
-        raise FetchError(
-            ErrorCode.BAD_REQUEST, f'"{address}" is not a web address', "begin the address with https://"
-        )
-    return url
-
-
-def _target(url: URL, location: str) -> URL:
-    try:
-        target = url.join(URL(location))
-    except ValueError:
-        target = URL()
-    if target.scheme not in ("http", "https") or not target.host:
-        raise FetchError(
-            ErrorCode.UNREACHABLE, f"{url.host} redirects to something that is not a web address"
-        )
-    return target
-
-
-def _too_near(host: str, place: Place) -> FetchError:
-    where = "this machine" if place is Place.THIS_MACHINE else "a private network"
-    return FetchError(
-        TOO_NEAR,
-        f"{host} leads to an address of {where}, so it is not fetched",
-        "if you mean a machine of your own, give its numeric address",
-    )
-
-
-class _Guard:
-    """Guard of one fetch: it opens each socket, or refuses an IP address that is too near."""
-
-    def __init__(self, place_of: Callable[[str], Place], found_in: Place) -> None:
-        self._place_of = place_of
-        self._nearest_allowed = found_in
-        self._used: list[Place] = []
-        self.refused: Place | None = None
-
-    @property
-    def nearest(self) -> Place:
-        """The nearest place that was connected to."""
-        return max(self._used, default=Place.INTERNET)
-
-    def expect(self, host: str) -> None:
-        """Begin a request to a host. After the internet nothing nearer may follow."""
-        self._nearest_allowed = min([self._nearest_allowed, *self._used])
-        if place_of_host(host) is Place.INTERNET:
-            # The name of a machine at home may lead anywhere, a public name only to the internet.
-            self._nearest_allowed = Place.INTERNET
-
-    def open(self, info: AddrInfoType) -> socket.socket:
-        """Make the socket for an address that is about to be connected to."""
-        family, kind, protocol, _, address = info
-        place = self._place_of(address[0])
-        if place > self._nearest_allowed:
-            self.refused = place
-            raise OSError(f"{address[0]} is refused")
-        self._used.append(place)
-        return socket.socket(family, kind, protocol)
+def _plain(value: str | None) -> str | None:
+    """Drop a header's value that could not be stored, shown or sent back as it came."""
+    return value if value and value.isprintable() and len(value) <= _KEPT_HEADER_CHARS else None

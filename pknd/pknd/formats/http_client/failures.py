@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
+from collections.abc import Mapping
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 
@@ -22,7 +23,7 @@ class FetchError(DomainError):
     """An address that gave no usable answer.
 
     `status` is the HTTP status, None where there was no answer. `retry_after`: seconds that the server asks
-    for before the next try.
+    for before the next try. `is_private`: the address led outside the internet.
     """
 
     def __init__(
@@ -35,13 +36,19 @@ class FetchError(DomainError):
         retry_after: int | None = None,
     ) -> None:
         super().__init__(code, message, hint)
+        self.is_private = False
         self.status = status
         self.retry_after = retry_after
 
 
-def refused(host: str, response: aiohttp.ClientResponse) -> FetchError:
+def refused(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
     """Describe an answer with a status that brings no content."""
-    status = response.status
+    if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
+        return FetchError(
+            ErrorCode.UNREACHABLE,
+            "the proxy wants a user name and a password",
+            "write them into the setting proxy, as in http://ada:password@proxy.example:3128",
+        )
     # The server's own words for a status are not shown.
     name = next((f"{known.value} {known.phrase}" for known in HTTPStatus if known == status), str(status))
     return FetchError(
@@ -49,7 +56,7 @@ def refused(host: str, response: aiohttp.ClientResponse) -> FetchError:
         f'{host} answered "{name}"',
         "check the address" if status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else "",
         status=status,
-        retry_after=_retry_after(response.headers.get("Retry-After", ""), response.headers.get("Date", "")),
+        retry_after=_retry_after(headers.get("Retry-After", ""), headers.get("Date", "")),
     )
 
 
@@ -57,8 +64,16 @@ def broken(host: str, error: Exception) -> FetchError:
     """Describe a connection that failed."""
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return FetchError(ErrorCode.UNREACHABLE, f"the name {host} was not found", "check the address")
-    if isinstance(error, aiohttp.ClientConnectorCertificateError | ssl.CertificateError):
-        return FetchError(ErrorCode.UNREACHABLE, f"the certificate of {host} is not valid")
+    if isinstance(error, aiohttp.ClientHttpProxyError):
+        return refused(f"the proxy for {host}", error.status, {})
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        error = error.certificate_error
+    if isinstance(error, ssl.CertificateError):
+        return FetchError(
+            ErrorCode.UNREACHABLE,
+            f"the certificate of {host} is not valid: {getattr(error, 'verify_message', error)}",
+            "if your organisation has its own authority, add it to the system's certificates",
+        )
     if isinstance(error, aiohttp.ClientSSLError | ssl.SSLError):
         return FetchError(ErrorCode.UNREACHABLE, f"no encrypted connection to {host} is possible")
     if isinstance(error, aiohttp.ClientConnectorError):

@@ -16,12 +16,14 @@ from pkn_protocol.search.believed import PDF, analysed_as
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
+from pknd.base.places import Place, place_of_host
 from pknd.formats.capture.changes import reader_of
 from pknd.formats.capture.encodings import decode_page
 from pknd.formats.capture.excerpts import clipped, excerpt_of
 from pknd.formats.capture.html import title_and_text
-from pknd.formats.http_client.client import Answer, HttpClient, Limits, web_address
-from pknd.formats.http_client.failures import TOO_NEAR, FetchError
+from pknd.formats.http_client.client import Answer, HttpClient, Limits
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.facts import Facts, unpacked
 from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.records.lookup import get
@@ -64,15 +66,18 @@ class PageFetcher:
         Raises:
             FetchError: it is no web address.
         """
-        web_address(url)
+        host = web_address(url).host or ""
+        is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
         try:
             answer = await self._client.fetch(url, types=_TYPES, limits=_LIMITS)
         except FetchError as error:
-            return WebPage(problem=error.message, is_private=error.code == TOO_NEAR)
+            return WebPage(problem=error.message, is_private=is_private or error.is_private)
         read = await asyncio.to_thread(self._read, answer)
         text = clipped(read.text[:PAGE_TEXT_BYTES], PAGE_TEXT_BYTES).strip()
         title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
-        return WebPage(title, text, None if text else "the page has no readable text")
+        return WebPage(
+            title, text, None if text else "the page has no readable text", is_private or answer.is_private
+        )
 
     def close(self) -> None:
         """End the process."""

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import difflib
 import ipaddress
+import re
 import shutil
 import tomllib
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
@@ -99,6 +101,8 @@ class Config:
     web: bool
     feed_hours: float
     feed_days: float
+    proxy: str
+    intranet: tuple[str, ...] | None
     log_level: LogLevel
 
     @property
@@ -151,6 +155,25 @@ def _folder(text: str) -> str:
     if not path.is_absolute() or not text.isprintable():
         raise ValueError
     return str(path)
+
+
+def _proxy(text: str) -> str:
+    if text in ("system", "off"):
+        return text
+    address = text if "://" in text else f"http://{text}"
+    parts = urlsplit(address)
+    # A word without a port, such as "none", is a mistake and no host.
+    has_port = parts.port or "://" in text
+    if parts.scheme not in ("http", "https") or not parts.hostname or not has_port or " " in text:
+        raise ValueError
+    return address
+
+
+def _domains(text: str) -> tuple[str, ...]:
+    domains = tuple(word.strip("*.") for word in text.lower().replace(",", " ").split())
+    if not domains or not all(re.fullmatch(r"[\w.-]+", domain) for domain in domains):
+        raise ValueError
+    return domains
 
 
 def _size_from(least: int) -> Callable[[str], int]:
@@ -292,6 +315,22 @@ SETTINGS: dict[str, SettingRule] = {
         "Days after which an entry of a feed is deleted, unless the feed still lists it, or you have tagged, "
         "rated, shared or commented on it.",
     ),
+    "proxy": SettingRule(
+        _proxy,
+        "system",
+        "system, off, or the address of an HTTP proxy",
+        'proxy = "http://proxy.example:3128"',
+        "Proxy for feeds and bookmarked pages. With system, the daemon uses http_proxy and https_proxy "
+        "or the system's settings. A daemon that starts at login lacks your shell's variables.",
+    ),
+    "intranet": SettingRule(
+        _domains,
+        "no domains",
+        "domains with commas between them",
+        'intranet = "firm.example, lab.example"',
+        "Domains of your own servers. Their names may lead into your private network, also without https.",
+        open_ended=True,
+    ),
     **RANK_SETTINGS,
     "log_level": SettingRule(
         lambda text: LogLevel(text.lower()),
@@ -341,6 +380,8 @@ def shown_value(value: object) -> str:
     """Write a value as a user would type it."""
     if isinstance(value, bool):
         return "true" if value else "false"
+    if isinstance(value, tuple):
+        return ", ".join(value)
     if isinstance(value, float):
         return f"{value:.10g}"
     return format_size(value) if isinstance(value, int) else str(value)

@@ -20,7 +20,8 @@ from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files import capture_file
-from pknd.formats.http_client.client import HttpClient, Limits, web_address
+from pknd.formats.http_client.client import HttpClient, Limits
+from pknd.formats.http_client.urls import web_address
 from pknd.library.authoring.publisher import Draft, Publisher
 from pknd.library.authoring.references import find_item
 from pknd.social.trust.circles import PRIVATE
@@ -64,7 +65,7 @@ class Enclosures:
             DomainError: the entry has no such enclosure, the site does not give it, or there is no room.
         """
         async with self._turn:
-            wanted = await self._env.store.read(lambda db: _wanted(db, ref, number))
+            wanted = await self._env.store.read(lambda db: _wanted(db, ref, number, self._client.intranet()))
             record = wanted.earlier
             if record is None:
                 self._received = 0
@@ -125,7 +126,7 @@ def _file_name(enclosure: StoredEnclosure) -> str:
     return web_address(enclosure.url).name[-100:] or "enclosure"
 
 
-def _wanted(db: sqlite3.Connection, ref: str, number: int) -> _Wanted:
+def _wanted(db: sqlite3.Connection, ref: str, number: int, intranet: tuple[str, ...]) -> _Wanted:
     entry = find_item(db, ref).record
     title = entry.body.title if isinstance(entry.body, Item) else ref
     found = enclosures_of(db, entry.item_id)
@@ -139,7 +140,7 @@ def _wanted(db: sqlite3.Connection, ref: str, number: int) -> _Wanted:
     title = title if len(found) == 1 else f"{title} ({number})"
     feed = None if named is None else feed_numbered(db, named[0])
     # A feed of the internet must not send the daemon into the user's network.
-    place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "")
+    place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "", intranet)
     earlier = (
         one.record
         for one in backlinks(db, entry.item_id, most=_MOST_BACKLINKS)

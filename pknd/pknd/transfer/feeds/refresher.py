@@ -15,8 +15,9 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
-from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators, web_address
+from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.authoring.publisher import Made, Publisher
@@ -196,6 +197,10 @@ class Refresher:
             plan = Plan() if facts is None else await self.take(feed, facts)
         except DomainError as error:
             return self._failed(feed, error)
+        except Exception as error:
+            # A bug with one feed must neither starve the others nor fetch this one again and again.
+            problem = f"the feed could not be read (error {log.failure('feeds.fault', error)} in the log)"
+            return self._failed(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
         after = after_success(feed, now=self._env.now(), every=self.every, chance=self._chance())
         if (moved := answer.moved_to) is not None and not await self._env.store.read(
             lambda db: feed_at(db, moved)

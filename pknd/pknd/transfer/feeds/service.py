@@ -29,7 +29,7 @@ from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.tags import clean_tags
-from pknd.formats.http_client.client import web_address
+from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.authoring.retract import Retracting

@@ -4,34 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import gzip
-import socket
 import tracemalloc
 import zlib
 from collections.abc import AsyncIterator
 
 import pytest
-from aiohttp.abc import AbstractResolver, ResolveResult
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.places import Place, place_of_host, place_of_ip
 from pknd.formats.capture.encodings import decode_page
 from pknd.formats.http_client.client import HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
-from tests.pknd.formats.http_client.site import Site, redirect, serving, told
-
-
-class Loopback(AbstractResolver):
-    """Names that all lead to this machine."""
-
-    async def resolve(
-        self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
-    ) -> list[ResolveResult]:
-        return [
-            ResolveResult(hostname=host, host="127.0.0.1", port=port, family=socket.AF_INET, proto=0, flags=0)
-        ]
-
-    async def close(self) -> None:
-        pass
+from tests.pknd.formats.http_client.site import Loopback, Site, redirect, serving, told
 
 
 def as_if_public(address: str) -> Place:
