@@ -303,3 +303,13 @@ def test_a_full_disk_refuses_what_does_not_fit_and_loses_nothing(written: Path, 
     ballast.unlink()
     is_whole(ada, titles=("Bread", "Gates", "Hedges"))
     assert "Traceback" not in ada.log_path.read_text()
+
+
+def test_the_daemon_never_opens_its_database_as_a_file(tmp_path: Path) -> None:
+    anna = Node("Anna", tmp_path)
+    with running(anna):
+        item, link = anna.publish("A note."), tmp_path / "link.md"
+        link.symlink_to(anna.home / "pkn.db-shm")
+        for path in (str(anna.home / "pkn.db"), str(link)):
+            for words in (("publish", path), ("edit", item, path), ("import", path, "--yes")):
+                assert "is the database of pkn" in anna.run(*words).stderr, words

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from pathlib import PurePath
+from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
 from aiohttp import web
@@ -11,6 +11,7 @@ from aiohttp import web
 from pkn_protocol.control.codec import BadShape, Json, from_json
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
+from pknd.formats.capture.own_database import refuse_database
 
 # Everything but a text fits many times over.
 BODY_BYTES = 64 * 1024
@@ -128,7 +129,8 @@ def check_path(path: str) -> None:
     """Refuse a path that is not absolute: the daemon's working folder is not the user's.
 
     Raises:
-        DomainError: it is relative, or cannot be a path.
+        DomainError: it is relative, cannot be a path, or is the database.
     """
-    if not PurePath(path).is_absolute() or "\0" in path:
+    if not Path(path).is_absolute() or "\0" in path:
         raise DomainError(ErrorCode.BAD_REQUEST, f"the path {path!r} is not absolute", "give the whole path")
+    refuse_database(Path(path))

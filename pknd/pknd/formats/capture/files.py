@@ -34,6 +34,7 @@ from pknd.formats.capture.media import (
     rough_text,
     text_type,
 )
+from pknd.formats.capture.own_database import refuse_database
 from pknd.formats.capture.shortcuts import address_in
 from pknd.formats.capture.stated_fields import narrowed
 from pknd.formats.capture.texts import capture_data, capture_page, capture_plain
@@ -52,6 +53,7 @@ def capture_file(path: Path) -> Captured:
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
     """
+    refuse_database(path)
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except FileNotFoundError:
