@@ -374,6 +374,7 @@ class Daemon:
         self.report = report = StatusReport(
             env, config, people, identity, self.recovery, sync, network, self.directory, self.clocks, backups
         )
+        report.add_check(LogHistory().alerts, slow=True)
         bundles = BundleImport(
             env,
             people,

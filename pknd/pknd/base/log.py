@@ -25,7 +25,7 @@ from io import TextIOWrapper
 from pathlib import Path
 from typing import IO
 
-from pkn_protocol.control.status import LogEntry, LogLevel
+from pkn_protocol.control.status import Alert, LogEntry, LogLevel
 from pknd.base.advice import in_words
 
 Field = str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
@@ -120,6 +120,12 @@ def set_level(level: LogLevel) -> None:
 
 class LogHistory:
     """The newest events of this run, as the control API gives them."""
+
+    async def alerts(self) -> list[Alert]:
+        """Name unexpected errors. Those of background work reach the user in no other way."""
+        names = [one.event for one in _HISTORY.newest(HISTORY_EVENTS, None) if one.level is LogLevel.ERROR]
+        text = f"the log has unexpected errors ({', '.join(sorted(set(names)))}), so some work may be undone"
+        return [Alert("errors-in-log", text)] if names else []
 
     async def entries(self, *, lines: int, follow: bool) -> AsyncGenerator[LogEntry, None]:
         """Give the newest `lines` events, oldest first; then, with `follow`, each new one.

@@ -167,3 +167,10 @@ async def test_a_follower_that_does_not_read_costs_a_bounded_memory() -> None:
         await asyncio.sleep(0)
         got = [await anext(entries) for _ in range(log.HISTORY_EVENTS)]
     assert got[0].fields == {"number": "0"}
+
+
+async def test_doctor_hears_of_errors_in_background_work() -> None:
+    log.configure(LogLevel.INFO, stream=io.StringIO())
+    log.failure("sync.not_stored", OSError("no room"))
+    [alert] = await log.LogHistory().alerts()
+    assert "sync.not_stored" in alert.text

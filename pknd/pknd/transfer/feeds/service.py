@@ -126,8 +126,12 @@ class FeedService:
             retracted = [cid_text(item) for item in found]
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted:
-            with suppress(DomainError):
+            try:
                 await self._retracting.one(item)
+            except DomainError as error:
+                # An entry may have expired meanwhile.
+                if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):
+                    raise
         await self._env.store.write(forget_lost_enclosures)
         return RemovedFeed(told, len(retracted))
 
