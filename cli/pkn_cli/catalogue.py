@@ -23,7 +23,7 @@ def _table(section: str, *rows: tuple[str, str]) -> dict[str, Entry]:
 
 COMMANDS: dict[str, Entry] = {
     **_table(
-        "Start",
+        "Your daemon",
         ("up", "Start your daemon in the background."),
         ("down", "Stop your daemon."),
         ("status", "Show the state of your daemon and what it stores."),
@@ -70,7 +70,6 @@ COMMANDS: dict[str, Entry] = {
         ("diff", "Show the changes between two versions."),
         ("related", "List similar items."),
     ),
-    **_table("Check", ("verify", "Check signatures and contents.")),
     **_table(
         "People",
         ("invite", "Invite a person, so that you both trust each other."),
@@ -95,9 +94,13 @@ COMMANDS: dict[str, Entry] = {
         ("mcp", "Let an assistant search and read your notes."),
         ("backup", "Back up everything of yours to one encrypted file."),
         ("restore", "Restore everything from a backup."),
+        ("verify", "Check signatures and contents."),
         ("repair", "Repair a damaged database."),
     ),
 }
+
+EVERYDAY = ("up", "web", "invite", "join", "import", "publish", "query", "show", "edit", "news")
+"""Commands that `pkn --help` lists first."""
 
 ALIASES: dict[str, str] = {"add": "publish"}
 

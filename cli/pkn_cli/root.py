@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
-from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS, resolve
+from pkn_cli.catalogue import ALIASES, COMMANDS, EVERYDAY, HABITS, resolve
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
 from pkn_cli.failures import Exit as Status
@@ -63,10 +63,13 @@ class RootGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         sections: dict[str, list[tuple[str, str]]] = {}
-        for name, entry in COMMANDS.items():
+        for name in dict.fromkeys((*EVERYDAY, *COMMANDS)):
+            entry = COMMANDS[name]
             also = [alias for alias, target in ALIASES.items() if target == name]
             summary = f"{entry.summary} (alias: {', '.join(also)})" if also else entry.summary
-            sections.setdefault(entry.section, []).append((name, summary))
+            sections.setdefault("Every day" if name in EVERYDAY else entry.section, []).append(
+                (name, summary)
+            )
         # One width for all sections, so that their columns stand in line.
         width = max(map(len, COMMANDS))
         for section, rows in sections.items():

@@ -98,7 +98,7 @@ def test_help_lists_the_sections_in_order_and_every_command(run: Run) -> None:
     text = run("--help").stdout
     places = [
         text.index(f"\n{title}:")
-        for title in ("Start", "Write", "Discuss", "Find", "Check", "People", "Manage")
+        for title in ("Every day", "Your daemon", "Write", "Discuss", "Find", "People", "Manage")
     ]
     assert places == sorted(places)
     for name, entry in COMMANDS.items():
