@@ -28,6 +28,7 @@ test: bytecode
 test-long: bytecode
 	$(BIN)/python -m pytest -m "hypothesis and not long" --hypothesis-profile=explore --timeout=1800
 	PKN_NO_FORKS=1 $(BIN)/python -m pytest -m long --timeout=1800
+	PKN_NO_FORKS=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not long" tests/e2e
 
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)

@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from importlib.metadata import version
 from pathlib import Path
 
 import pytest
@@ -19,7 +20,7 @@ from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import PEER, STATUS
 
 Plant = Callable[[Path, FakeDaemon, pytest.MonkeyPatch], None]
-HEALTHY = replace(STATUS, version="0.1.0")
+HEALTHY = replace(STATUS, version=version("pknd"))
 PEERS = Peers((PEER,), ("192.168.1.5:7867",), Announcement.SEEN)
 
 
