@@ -18,8 +18,7 @@ def choice_options(function: Callable[..., None]) -> Callable[..., None]:
             options.filters(default_limit=DEFAULT_ITEMS, most=MOST_ITEMS),
             click.option("--query", metavar="WORDS", help="Only matches of WORDS, or of a saved question."),
             click.option("--all", "everybody", is_flag=True, help="Include items by other people."),
-            click.option(
-                "--to",
+            options.to(
                 "audience",
                 metavar="AUDIENCE",
                 default="public",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 import click
 
@@ -60,7 +61,21 @@ def since(help_text: str) -> _Decorator:
 
 def audience(help_text: str) -> _Decorator:
     """Add --to, which takes a circle or a person as well."""
-    return _all(click.option("--to", "audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCES}"))
+    return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCES}")
+
+
+def to(name: str, *, default: str | None = None, **settings: Any) -> _Decorator:
+    """Add --to as the parameter `name`. Two audiences are refused, where click would take the last one."""
+
+    def only(context: click.Context, _: click.Parameter, given: tuple[str, ...]) -> str | None:
+        if len(different := dict.fromkeys(given)) > 1:
+            named = " and ".join(f"'{one}'" for one in different)
+            raise click.UsageError(
+                f"--to takes one audience, not {named}; a circle can hold several people", context
+            )
+        return given[0] if given else default
+
+    return _all(click.option("--to", name, multiple=True, callback=only, **settings))
 
 
 def yes(help_text: str = "Do not ask.") -> _Decorator:

@@ -6,6 +6,7 @@ import os
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -25,8 +26,8 @@ from pkn_protocol.control.kinds import Kind
     examples=["pkn export bundle notes.car", "pkn export bundle news.car --since 7d --tag physics"],
 )
 @click.argument("path", metavar="FILE", type=click.Path())
-@click.option(
-    "--to", type=click.Choice(["public", "trusted"]), help="With trusted: your items for trusted people too."
+@options.to(
+    "to", type=click.Choice(["public", "trusted"]), help="With trusted: your items for trusted people too."
 )
 @selection
 def export_bundle(

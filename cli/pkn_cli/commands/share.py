@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -19,8 +20,7 @@ from pkn_protocol.control.remarks import Remark, ShareRequest
     examples=["pkn share h2kq7xmv3a --note 'The best text on dimples.'"],
 )
 @click.argument("item")
-@click.option(
-    "--to",
+@options.to(
     "audience",
     metavar="AUDIENCE",
     default="trusted",

@@ -17,7 +17,7 @@ from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.planning import kept_links
 from pknd.library.authoring.publisher import Draft
-from pknd.social.trust.audiences import audience_of, is_within
+from pknd.social.trust.audiences import audience_of, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.lookup import Held
 
@@ -79,7 +79,7 @@ def _readers(
     is_own = record.author == me and isinstance(record.body, Item) and record.body.derived_from is None
     most = was if record.author == me else PRIVATE
     audience = audience_of(asked, captured.audience, most)
-    if not is_own and not is_within(audience, most):
+    if not is_own and widens(most, audience):
         raise DomainError(
             ErrorCode.CONFLICT,
             f"the item is sealed, and a {audience} cutting would show its author's words to others",

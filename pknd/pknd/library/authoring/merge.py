@@ -21,7 +21,7 @@ from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.references import find_item, version_numbers
 from pknd.library.authoring.successors import check_may_continue, replaced_by
-from pknd.social.trust.audiences import is_within
+from pknd.social.trust.audiences import widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.sources.source_files import path_of
@@ -187,7 +187,7 @@ def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
     target = held.record.audience or PUBLIC
     if audience == PUBLIC or target == PRIVATE:
         return
-    if other.record.author != me or not is_within(target, audience):
+    if other.record.author != me or widens(audience, target):
         raise DomainError(
             ErrorCode.CONFLICT,
             f"{getattr(other.record.body, 'title', '')!r} is for fewer people than the item",

@@ -28,10 +28,18 @@ def width(audience: str) -> int:
     return _WIDTHS.get(audience, 1)
 
 
-def is_within(audience: str, most: str) -> bool:
-    """Whether nobody can read something for `audience` who cannot read what is for `most`, whoever is in the
-    circles."""
-    return audience in (most, PRIVATE) or most == PUBLIC
+def widens(had: str, now: str, people: PeopleView | None = None) -> bool:
+    """Decide whether the audience `now` gives something more readers than it `had`. Every way out asks here.
+
+    Without `people` the answer holds whoever is in the circles. With them, a circle of trusted people is
+    within `trusted`, and a person is within each audience that they belong to.
+    """
+    if now in (had, PRIVATE) or had == PUBLIC:
+        return False
+    if people is None or had == PRIVATE or now in AUDIENCES:
+        return True
+    is_part = had == TRUSTED or only_member(now) is not None
+    return not (is_part and people.readers(now) <= people.readers(had))
 
 
 def audience_of(asked: str | None, in_text: str | None, default: str) -> str:

@@ -18,8 +18,8 @@ from pkn_protocol.records.ids import did_key, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.base.services import ItemsService, QueryService
 from pknd.formats.html.renderer import Renderer, as_written
-from pknd.social.trust.audiences import audience_label, find_audience
-from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.audiences import audience_label, find_audience, widens
+from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
@@ -27,7 +27,6 @@ from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_te
 
 _FETCH_SECONDS = 10.0
 _SHOWN_IN_TEXTS = ("image/", "audio/", "video/")
-_READ_BY = {PUBLIC: {PUBLIC}, TRUSTED: {PUBLIC, TRUSTED}}
 
 Address = Callable[[ItemDetail], str]
 """Address of an item's content."""
@@ -35,7 +34,7 @@ Address = Callable[[ItemDetail], str]
 
 def may_have(choice: FeedChoice, audience: str) -> bool:
     """Tell whether an item for some people may be in a feed."""
-    return choice.audience == PRIVATE or audience in _READ_BY.get(choice.audience, {PUBLIC, choice.audience})
+    return not widens(audience, choice.audience)
 
 
 @value_class

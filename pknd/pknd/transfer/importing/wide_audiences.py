@@ -11,7 +11,7 @@ from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.places import canonical
-from pknd.social.trust.audiences import audience_label, width
+from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
@@ -33,18 +33,18 @@ def with_too_wide(
     """Add the items of earlier imports that too many people still have to a summary."""
     left = {one.id: one for one in summary.left}
     for root in roots:
-        for one in _left_before(db, canonical(Path(root))):
+        for one in _left_before(db, canonical(Path(root)), people):
             left.setdefault(one.id, left_for(one, people))
     for one in _secrets(db, summary.ignored):
         left.setdefault(one.id, left_for(one, people))
     return replace(summary, left=tuple(left.values()))
 
 
-def _left_before(db: sqlite3.Connection, root: Path) -> Iterator[LeftItem]:
+def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
     for item, path in left_below(db, root):
         source = source_at(db, path)
         was, now = _audience(db, item), None if source is None else _audience(db, source.item)
-        if was is not None and now is not None and width(now) < width(was):
+        if was is not None and now is not None and widens(now, was, people):
             yield LeftItem(shown(path), cid_text(item), was, now)
 
 
