@@ -117,6 +117,10 @@ class Comparisons:
         self._due = True
         self._not_before = max(self._not_before, not_before)
 
+    def check_within(self, wait: int, now: int) -> None:
+        """Compare after `wait` ms. Unlike `set_due`, this holds back no comparison with another reason."""
+        self._next_check = now + min(wait, COMPARE_EVERY_MS)
+
     def wants_changed(self) -> None:
         """Something else is compared from now on."""
         self._root.forget()

@@ -65,6 +65,11 @@ class Download:
         return self._arrivals.count > MOST_UNSTORED
 
     @property
+    def is_busy(self) -> bool:
+        """Whether records are on their way from the peer to the disk."""
+        return not self._queue.idle or self._arrivals.count > 0
+
+    @property
     def progress(self) -> Progress:
         return self._queue.progress
 
@@ -147,7 +152,7 @@ class Download:
         self._take_results()
         self._store_next()
         self._fetch_next(now)
-        if self._in_round and self._queue.idle and not self._arrivals.count:
+        if self._in_round and not self.is_busy:
             self._end_round(now)
 
     def _take_results(self) -> None:
@@ -189,7 +194,7 @@ class Download:
             self._compare_again = False
             self._comparisons.set_due()
         elif queue.passed_over:
-            self._comparisons.set_due(not_before=now + (PASSED_OVER_MS << self._fruitless))
+            self._comparisons.check_within(PASSED_OVER_MS << self._fruitless, now)
         elif queue.was_asked:
             self._comparisons.set_due(not_before=now + ASKED_MS)
         if queue.passed_over and not queue.came:

@@ -100,7 +100,7 @@ class Claims:
         self._until.clear()
         self._asked.clear()
 
-    def release(self, names: Sequence[Name]) -> None:
+    def release(self, names: Iterable[Name]) -> None:
         for name in names:
             self._until.pop(name, None)
 
@@ -135,6 +135,8 @@ class FetchQueue:
         self._queue: deque[_Wanted] = deque()
         self._queued = 0
         self._under_way: dict[int, _UnderWay] = {}
+        self._answered: deque[Name] = deque(maxlen=MOST_COME)
+        """The newest claims of requests that were answered. Their records may still miss the disk."""
         self._come = 0
         self.came = 0
         """Records that came since a comparison said what is lacking."""
@@ -218,6 +220,7 @@ class FetchQueue:
         request.until = now + PATIENCE_MS
         if not more:
             del self._under_way[number]
+            self._answered += request.names
         return request.standing
 
     def failed(self, number: int) -> bool:
@@ -233,16 +236,19 @@ class FetchQueue:
         return [number for number, one in self._under_way.items() if one.until <= now]
 
     def end_round(self) -> None:
-        """All that came is stored."""
+        """All that came is stored. What was not given, or not kept, may be asked of others."""
+        self._claims.release(self._answered)
+        self._answered.clear()
         self._come = 0
         self.passed_over = self.was_asked = False
 
     def end(self) -> None:
-        """The connection is gone."""
+        """The connection is gone, and with it the records that waited for the disk."""
         for number in list(self._under_way):
             self.failed(number)
         self._queue.clear()
-        self._queued = self._come = 0
+        self._queued = 0
+        self.end_round()
 
     def _take(self, most: int, standing: bool, now: int) -> Iterator[tuple[_Wanted, ShortId | Cid]]:
         # Standing records are asked for apart: others are stored only when devices are known.

@@ -60,9 +60,13 @@ class SyncNode:
         session = self._sessions.pop(conn, None)
         self._deadlines.set(conn, None)
         if session is not None:
+            was_bringing = session.is_bringing
             session.end()
             if session.joined:
                 self._spread(self._spreading.left(conn, now), now)
+            if was_bringing:
+                # The others have left these records to it, or wait to hear of them from here.
+                return self._with_all(now, lambda other: other.compare(now))
         return self._effects(now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> list[Effect]:

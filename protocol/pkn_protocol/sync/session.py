@@ -85,6 +85,11 @@ class Session:
         return self._comparisons.is_full or self._download.is_full or self._asked >= MOST_ASKED
 
     @property
+    def is_bringing(self) -> bool:
+        """Whether records are on their way from the peer to the disk."""
+        return self.joined and self._download.is_busy
+
+    @property
     def ready(self) -> bool:
         """Whether both sides have said what they want."""
         return self._agreement.ready

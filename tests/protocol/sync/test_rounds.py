@@ -43,7 +43,7 @@ def test_records_left_to_others_are_looked_for_ever_later() -> None:
     rounds = Rounds()
     rounds.lacks()
     assert rounds.comparisons.deadline() is None
-    for factor in (1, 2, 4, 8, 16, 32, 64, 64):
+    for factor in (1, 2, 4, 8, 16, 32, 60, 60):
         rounds.lacks(CLAIMED)
         assert rounds.comparisons.deadline() == NOW + factor * PASSED_OVER_MS
 

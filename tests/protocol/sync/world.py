@@ -312,7 +312,7 @@ class Node:
                 if self.disk_full:
                     self._answer(effect, e.NotStored())
                 else:
-                    self._later(lambda: self._answer(effect, self._stored(effect)))
+                    self._later(lambda: self._store(effect))
             case e.ReadRows(query=query):
                 self._later(lambda: self._answer(effect, self.store.rows(query)))
             case e.ReadIds(rows=rows, query=query):
@@ -341,6 +341,11 @@ class Node:
 
     def _say(self, effect: e.WorkEffect, answer: e.Answer) -> None:
         self.do(self.machine.answered(effect.conn, effect.number, answer, self.now))
+
+    def _store(self, effect: e.StoreBatch) -> None:
+        # As in the daemon, a connection's work ends with it.
+        if self.connections[effect.conn].open:
+            self._answer(effect, self._stored(effect))
 
     def _stored(self, effect: e.StoreBatch) -> Stored:
         blocks, wanted = effect.blocks, set(effect.wanted)
