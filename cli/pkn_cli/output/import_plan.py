@@ -11,13 +11,15 @@ from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import display_width
 from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, PlannedFile
+from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
 MOST_NAMED = 20
 """Most files of one audience that are named one by one. More are shown by folder."""
 _MOST_LINES = 12
 _NAME_COLUMNS = 40
 _LARGE_BYTES = 10_000_000
-_NOTES = frozenset({".md", ".markdown", ".mdx", ".org", ".txt", ".rst", ".adoc", ".tid"})
+_NOTES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
+"""Saved pages and PGP files are worth a mention."""
 
 _HEADINGS = {
     "public": "To everybody (public)",

@@ -45,9 +45,9 @@ _RST_TITLE = re.compile(
 _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
-def read_markup(suffix: str, text: str, front: FrontMatter) -> tuple[FrontMatter, str]:
+def read_markup(syntax: str, text: str, front: FrontMatter) -> tuple[FrontMatter, str]:
     """The fields of a text, added to those of its front matter, and its title by its syntax, else ""."""
-    read = _READERS.get(suffix)
+    read = _READERS.get(syntax)
     if read is None:
         return front, ""
     entries, begin, title = read(front.body[:_HEAD_CHARS])
@@ -123,8 +123,7 @@ def _line(text: str, at: int) -> int:
 
 
 _READERS: Mapping[str, Callable[[str], tuple[list[Field], int, str]]] = {
-    ".org": _org,
-    **dict.fromkeys((".adoc", ".asciidoc", ".asc"), _adoc),
-    **dict.fromkeys((".rst", ".rest"), _rst),
+    "org": _org,
+    "asciidoc": _adoc,
+    "rst": _rst,
 }
-MARKUP = frozenset(_READERS)

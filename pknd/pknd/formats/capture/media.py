@@ -7,26 +7,11 @@ from pathlib import PurePath
 
 import puremagic
 
+from pkn_protocol.file_formats import text_format
+
 # Enough for every signature, and for telling text from bytes.
 HEAD_BYTES = 64 * 1024
 PLAIN_BYTES = "application/octet-stream"
-_TEXT_BY_SUFFIX = {
-    ".md": "text/markdown",
-    ".markdown": "text/markdown",
-    ".mdown": "text/markdown",
-    ".mkd": "text/markdown",
-    ".mdx": "text/markdown",
-    ".rmd": "text/markdown",
-    ".qmd": "text/markdown",
-    ".html": "text/html",
-    ".htm": "text/html",
-    ".xhtml": "text/html",
-    ".csv": "text/csv",
-    ".json": "application/json",
-    ".xml": "application/xml",
-    ".svg": "image/svg+xml",
-    ".ics": "text/calendar",
-}
 # Formats that may be all ASCII, and are no texts to read: what they hold is code for a printer or a program.
 _WRITTEN_IN_ASCII = (
     (b"%PDF-", "application/pdf"),
@@ -76,15 +61,9 @@ def _ascii_format(head: bytes) -> str | None:
     return next((kind for mark, kind in _WRITTEN_IN_ASCII if head.startswith(mark)), None)
 
 
-def suffix_of(name: str) -> str:
-    """The suffix of a file's name in small letters, as `PurePath` has it, in a fraction of the time."""
-    at = name.rfind(".")
-    return name[at:].lower() if 0 < at < len(name) - 1 else ""
-
-
 def text_type(name: str) -> str:
     """The media type of a text by the suffix of its name."""
-    return _TEXT_BY_SUFFIX.get(suffix_of(name), "text/plain")
+    return text_format(name).media_type
 
 
 def media_type(head: bytes, name: str, *, whole: bool) -> str:

@@ -12,6 +12,8 @@ from functools import cache
 
 from mnemonic import Mnemonic
 
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+
 HEAD_BYTES = 4096
 WHOLE_BYTES = 256 * 1024
 """As much is read of files in the formats of programs, where a key may stand far below."""
@@ -75,7 +77,8 @@ def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | 
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
 _STARTS = (*_UTF_16, b"http", b"otpauth", b"{", b"[")
 _MARKS = (b"PRIVATE KEY", b"SECRET-KEY-", b"secret key", b"HTTP Cookie File", b"PuTTY-User-Key")
-_NOTES = frozenset({"md", "markdown", "mdx", "org", "rst", "adoc", "tid", "textile", "html", "htm", "tex"})
+# Keys and passwords are often saved as plain text, and `.asc` is also the suffix of PGP keys.
+_NOTES = {suffix[1:] for suffix in NOTE_SUFFIXES} - {"txt", "text", "asc", "rest"} | {"textile", "tex"}
 _FORMATS = frozenset({"", "conf", "cfg", "ini", "yaml", "yml", "toml", "properties", "ovpn", "tfvars", "xml"})
 
 

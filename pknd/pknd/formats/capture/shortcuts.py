@@ -5,8 +5,8 @@ from __future__ import annotations
 import configparser
 import plistlib
 
+from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.records.limits import URL_BYTES
-from pknd.formats.capture.media import suffix_of
 
 _SECTION, _KEY = "InternetShortcut", "URL"
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import PurePath
 
+from pkn_protocol.file_formats import text_format
 from pknd.formats.capture.audience import Readers, readers_of
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.front_matter import (
@@ -17,15 +17,12 @@ from pknd.formats.capture.hashtags import hashtags
 from pknd.formats.capture.headings import is_placeholder, plain_title
 from pknd.formats.capture.html import title_and_text
 from pknd.formats.capture.links import links_of
-from pknd.formats.capture.markup import MARKUP, read_markup
+from pknd.formats.capture.markup import read_markup
 from pknd.formats.capture.mentions import unread_audience
 from pknd.formats.capture.stated_fields import narrowed, stated, with_stated
 
 # A first line that is longer is the beginning of a text, not its title.
 _TITLE_CHARS = 120
-# Texts without one of these suffixes are code or data: their first line is no title, and # begins a comment.
-_PLAIN = frozenset({"", ".txt", ".text", ".tid"})
-_PROSE = frozenset({"", ".txt", ".text"})
 _SCRIPT = "#!"
 
 
@@ -34,17 +31,18 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
 
     The content stays whole, since front matter may be a part of it.
     """
-    suffix = PurePath(name).suffix.lower()
-    if text.startswith(_SCRIPT) or not (suffix in _PLAIN or suffix in MARKUP):
+    syntax = text_format(name).reader
+    # The first line of code or data is no title, and # begins a comment there.
+    if text.startswith(_SCRIPT) or syntax == "data":
         return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
-    front, heading = read_markup(suffix, text, read_front_matter(text))
+    front, heading = read_markup(syntax, text, read_front_matter(text))
     body = front.body[front.begin :]
-    said = stated(front, hashtags(body) if suffix in _PROSE else ())
+    said = stated(front, hashtags(body) if syntax == "prose" else ())
     captured = with_stated(_text(text, "text/plain", name), said)
     return replace(
         captured,
         kind=said.kind,
-        title=said.title or heading or (_first_title(body) if suffix in _PROSE else "") or stem,
+        title=said.title or heading or (_first_title(body) if syntax == "prose" else "") or stem,
         heading=heading or None,
         excerpt=body if len(body) < len(text) else None,
         links=links_of(text),

@@ -9,12 +9,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from urllib.parse import unquote
 
+from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import stem_of_name
 from pknd.formats.capture.links import links_of
-from pknd.library.authoring.names import NOTE_SUFFIXES, Names
+from pknd.library.authoring.names import Names
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below

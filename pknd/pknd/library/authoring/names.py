@@ -14,11 +14,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import takewhile
 from urllib.parse import parse_qs, unquote, urlsplit
 
-NOTE_SUFFIXES = (
-    ".md", ".markdown", ".mdx", ".mkd", ".mdown", ".org", ".txt", ".adoc", ".asciidoc", ".rst", ".tid",
-    ".html", ".htm",
-)  # fmt: skip
-"""Files that links name without their suffix, the likeliest first."""
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+
 _FOLDER_NOTES = ("index", "readme")
 """Notes that a link to their folder means."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")

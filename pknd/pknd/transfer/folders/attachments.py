@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from pknd.library.authoring.names import NOTE_SUFFIXES
+from pkn_protocol.file_formats import NOTE_SUFFIXES
 
 _READ_BYTES = 1024 * 1024
 _ATTACHED_TEXTS = (".txt", ".html", ".htm")

@@ -5,12 +5,13 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 
+from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import capture_file
 from pknd.library.authoring.carry_over import stored_text
 from pknd.library.authoring.link_targets import hrefs_of
-from pknd.library.authoring.names import NOTE_SUFFIXES, Names
+from pknd.library.authoring.names import Names
 from pknd.library.authoring.sources import digest_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get

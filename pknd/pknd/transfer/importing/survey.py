@@ -14,13 +14,14 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile
+from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 from pkn_protocol.records.ids import Cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.link_targets import hrefs_of, named_item, names_of, vault_of, widest
-from pknd.library.authoring.names import NOTE_SUFFIXES, Names
+from pknd.library.authoring.names import Names
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.planning import Readers
 from pknd.library.authoring.returned_items import ReturnedItems
@@ -47,7 +48,7 @@ from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT = ".txt"
-_MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (_PLAIN_TEXT, ".html", ".htm"))
+_MARKUP = tuple(set(NOTE_SUFFIXES) - {*note_suffixes("prose", "html"), ".asc"})
 
 
 @dataclass(slots=True)

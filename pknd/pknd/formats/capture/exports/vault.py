@@ -6,16 +6,18 @@ import re
 from collections.abc import Generator, Sequence
 from pathlib import Path, PurePosixPath
 
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, note_suffixes
 from pknd.formats.capture.exports.unfolding import Unfolding, key_of
 from pknd.formats.capture.exports.zips import copy_entry, is_file, open_zip
 
-_NOTES = (".md", ".markdown", ".org")
+_NOTES = note_suffixes("markdown", "org")
 _BESIDE_NOTES = frozenset(
     {
-        *(*_NOTES, ".txt", ".canvas", ".excalidraw", ".base", ".csv", ".pdf", ".html"),
+        *(*_NOTES, ".txt", ".canvas", ".excalidraw", ".base", ".csv", ".html"),
         *(".png", ".jpg", ".jpeg", ".gif", ".webp", ".svg", ".heic", ".avif", ".bmp", ".tif", ".tiff"),
         *(".mp3", ".m4a", ".wav", ".ogg", ".flac", ".mp4", ".mov", ".webm", ".mkv", ".3gp"),
-        *(".doc", ".docx", ".xls", ".xlsx", ".ppt", ".pptx", ".odt", ".ods", ".odp", ".epub"),
+        *DOCUMENT_BY_SUFFIX,
+        *UNREAD_SUFFIXES,
     }
 )
 _COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")

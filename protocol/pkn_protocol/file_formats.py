@@ -1,0 +1,80 @@
+"""The table of file formats that have words, and the reader of each.
+
+A new format is a row here and its reader. Pictures, recordings and films are known by their signatures.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class FileFormat(NamedTuple):
+    """A format with its suffixes, the usual one first."""
+
+    media_type: str
+    suffixes: tuple[str, ...]
+    reader: str
+
+
+PDF = "application/pdf"
+_OFFICE = "application/vnd.openxmlformats-officedocument."
+_OPEN = "application/vnd.oasis.opendocument."
+
+NOTES = (
+    FileFormat("text/markdown", (".md", ".markdown", ".mdx", ".mkd", ".mdown", ".qmd", ".rmd"), "markdown"),
+    FileFormat("text/plain", (".org",), "org"),
+    FileFormat("text/plain", (".txt", ".text"), "prose"),
+    FileFormat("text/plain", (".adoc", ".asciidoc", ".asc"), "asciidoc"),
+    FileFormat("text/plain", (".rst", ".rest"), "rst"),
+    FileFormat("text/plain", (".tid",), "tiddler"),
+    FileFormat("text/html", (".html", ".htm", ".xhtml"), "html"),
+)
+"""Texts that people write. The reader is a syntax that `pknd.formats.capture` knows."""
+DATA = (
+    FileFormat("text/csv", (".csv",), "data"),
+    FileFormat("application/json", (".json",), "data"),
+    FileFormat("application/xml", (".xml",), "data"),
+    FileFormat("image/svg+xml", (".svg",), "data"),
+    FileFormat("text/calendar", (".ics",), "data"),
+)
+"""Texts that are searched as they are."""
+DOCUMENTS = (
+    FileFormat(PDF, (".pdf",), "pdf:read_pdf"),
+    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "office:read_docx"),
+    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "office:read_pptx"),
+    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "office:read_xlsx"),
+    FileFormat(_OPEN + "text", (".odt",), "open_document:read_open_document"),
+    FileFormat(_OPEN + "presentation", (".odp",), "open_document:read_open_document"),
+    FileFormat(_OPEN + "spreadsheet", (".ods",), "open_document:read_open_document"),
+    FileFormat("application/epub+zip", (".epub",), "epub:read_epub"),
+    FileFormat("application/rtf", (".rtf",), "rtf:read_rtf"),
+    FileFormat("message/rfc822", (".eml",), "mail:read_mail"),
+    FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook"),
+)
+"""Files whose text must be extracted. The reader is a function in `pknd.formats.media.documents`. No type
+here may be that of a text, since peers compare the sketch of a text with its bytes."""
+UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
+"""Documents without a reader. Users expect their words to be found, so they are told."""
+
+NOTE_SUFFIXES = tuple(suffix for one in NOTES for suffix in one.suffixes)
+"""Files that links name without their suffix, the likeliest first."""
+_TEXT_BY_SUFFIX = {suffix: one for one in (*NOTES, *DATA) for suffix in one.suffixes}
+DOCUMENT_BY_SUFFIX = {suffix: one for one in DOCUMENTS for suffix in one.suffixes}
+DOCUMENT_BY_TYPE = {one.media_type: one for one in DOCUMENTS}
+_CODE = FileFormat("text/plain", (), "data")
+
+
+def suffix_of(name: str) -> str:
+    """Return the suffix of a file name in small letters, as `PurePath` has it, in a fraction of the time."""
+    at = name.rfind(".")
+    return name[at:].lower() if 0 < at < len(name) - 1 else ""
+
+
+def text_format(name: str) -> FileFormat:
+    """Find the format of a text file. A name without a suffix means prose, an unknown suffix code."""
+    return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _CODE)
+
+
+def note_suffixes(*readers: str) -> tuple[str, ...]:
+    """List the suffixes of notes in some syntaxes."""
+    return tuple(suffix for one in NOTES if one.reader in readers for suffix in one.suffixes)
