@@ -22,6 +22,10 @@ _REFERENCES: dict[str, Callable[[click.Context, click.Parameter, Any], Any]] = {
     "people": people,
     "author": person,
 }
+# Commands that give something to the user's readers.
+_SHARING = frozenset(
+    ("answer", "ask", "bundle", "comment", "cut", "edit", "follow", "import", "merge", "publish", "share")
+)
 
 
 class PknCommand(click.Command):
@@ -38,6 +42,8 @@ class PknCommand(click.Command):
         self.params.append(_json_option())
 
     def invoke(self, ctx: click.Context) -> Any:
+        if self.name in _SHARING:
+            _check_readers(ctx)
         try:
             return super().invoke(ctx)
         except (Failure, click.Abort, KeyboardInterrupt) as error:
@@ -95,6 +101,18 @@ def command(name: str, *, prints: str, examples: Sequence[str], **options: Any) 
         return declared
 
     return declare
+
+
+def _check_readers(ctx: click.Context) -> None:
+    from pkn_cli.output.terminal import can_ask
+
+    given = ctx.params
+    only_lists = ctx.command.name == "follow" and not any(given.values())
+    is_private = (given.get("audience") or given.get("to")) == "private"
+    if can_ask() and not (only_lists or is_private or given.get("yes") or given.get("dry_run")):
+        from pkn_cli.reviewing import confirm_old_trust
+
+        confirm_old_trust(ctx.obj)
 
 
 def _json_option() -> click.Option:

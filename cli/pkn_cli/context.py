@@ -40,7 +40,7 @@ class App:
             from pkn_cli.client import ControlClient
 
             self._client = ControlClient(
-                self.home, start_hint=f"start it with: {self.typed('up')}", warn=self._warn
+                self.home, start_hint=f"start it with: {self.typed('up')}", warn=self.warn
             )
         return self._client
 
@@ -69,7 +69,7 @@ class App:
         """Print a sentence on stdout, wrapped on a terminal."""
         click.echo(wrapped_for(sys.stdout, harmless(text)))
 
-    def _warn(self, problem: str) -> None:
+    def warn(self, problem: str) -> None:
         """Print a problem once, also with `--json`."""
         if problem not in self._warned:
             self._warned.add(problem)

@@ -17,6 +17,7 @@ from pknd.base import log
 from pknd.base.log import LogHistory
 from pknd.base.services import Services
 from pknd.faces.control.server import serving
+from pknd.faces.review import SharingReview
 from pknd.faces.status import StatusReport
 from pknd.faces.web.page import WebPage
 from pknd.formats.http_client.client import HttpClient
@@ -140,6 +141,7 @@ class Daemon:
         await env.store.write(lambda db: resume_removals(db, env.keys.device))
         handlers = await self._make()
         self.browser = WebPage(env, lambda: services)
+        self.review = SharingReview(env, self.people, lambda: services, self._people_changed)
         services = self._services()
         await self.network.start(settings.listen, handlers)
         log.event("daemon.listening", address=" ".join(self.directory.listening()))
@@ -375,6 +377,7 @@ class Daemon:
             env, config, people, identity, self.recovery, sync, network, self.directory, self.clocks, backups
         )
         report.add_check(LogHistory().alerts, slow=True)
+        report.add_check(self.review.alerts)
         bundles = BundleImport(
             env,
             people,
@@ -387,6 +390,8 @@ class Daemon:
         self.own_feeds = OwnFeeds(env, FeedWriter(env, people, items, queries), self.browser.site)
         return Services(
             status=report,
+            review=self.review,
+            old_trust=report.old_trust,
             identity=identity,
             items=items,
             pages=pages,
@@ -419,6 +424,8 @@ class Daemon:
         """Pass on own records that are new."""
         self.sync.announce(records)
         self.recovery_writer.published(records)
+        if self._env.store.pause.is_on:
+            self.late_writes.begin(self.people.release_keys([one for one in records if one.kind != "grant"]))
 
     async def _arrived(self, taken: Taken, link: PeerLink) -> None:
         """Pass on that a peer brought records."""

@@ -20,6 +20,7 @@ from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon, stop_daemon
 
 _PATIENCE_SECONDS = 10.0
@@ -58,6 +59,8 @@ def repair(app: App, yes: bool) -> None:
     except Failure as error:
         failure = error
     _tell(app, {**found, "started": failure is None})
+    if found["repaired"]:
+        tell_of_pause(app)
     if failure is not None:
         raise failure
 

@@ -17,6 +17,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.saving_home import run_backup
 
 
@@ -31,6 +32,7 @@ def restore(app: App, file: str, yes: bool) -> None:
     """Restore everything from a backup.
 
     Stop your daemon first, and start it afterwards. Your peers then send what is newer than the backup.
+    Your daemon shares nothing by itself until you have run pkn status --review.
 
     The command checks the whole file before it changes anything. It asks for your 24 recovery words or the
     passphrase, or reads them from standard input. It needs neither if the secret of your identity is in the
@@ -68,7 +70,10 @@ def restore(app: App, file: str, yes: bool) -> None:
     app.say(f"{count(int(done['items']), 'item')} of yours restored, as of {made}")
     if done["aside"]:
         app.say(f"The earlier data is in {harmless(str(done['aside']))}")
+    if done["trusted"]:
+        app.advise(f"You trusted these people then, which may be out of date: {', '.join(done['trusted'])}")
     app.say(f"Next: {app.typed('up')} starts your daemon")
+    tell_of_pause(app)
 
 
 def _restore(app: App, file: str, *, replace: bool, secret: str) -> JsonObject:

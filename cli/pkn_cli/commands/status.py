@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import click
+
+from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -18,14 +21,24 @@ from pkn_protocol.control.status import NightlyBackup, Recovered, Status
 @command(
     "status",
     prints="your name, the addresses of your daemon, the number of items and peers, and disk space.",
-    examples=["pkn status", "pkn status --json"],
+    examples=["pkn status", "pkn status --json", "pkn status --review"],
 )
-def status(app: App) -> None:
+@click.option("--review", is_flag=True, help="Show what waits while sharing is paused, and ask to resume.")
+@options.yes("With --review: resume sharing without asking.")
+def status(app: App, review: bool, yes: bool) -> None:
     """Show the state of your daemon and what it stores.
 
     Once a week it reminds you of your recovery words, until you have written them down. Your id and this
     device's key are in pkn id.
+
+    After a restore, a repair or a recovery your daemon shares nothing by itself. --review lists the people,
+    folders, files, feeds and invitations that wait. Remove what is out of date, then say yes.
     """
+    if review:
+        from pkn_cli.reviewing import review_sharing
+
+        review_sharing(app, yes=yes)
+        return
     reply = app.client.get(path_of("status"))
     if app.json:
         app.print_json(reply)

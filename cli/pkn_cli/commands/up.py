@@ -15,6 +15,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reading import read
+from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import Invitations
@@ -141,6 +142,7 @@ def _recover(app: App, options: list[str]) -> None:
             click.echo(harmless(failure.message), err=True)
     _show(app, status, started=True)
     app.note("your recovery words are correct, and this device now belongs to your identity")
+    tell_of_pause(app)
     app.note(
         "keep the words: the secret of your identity leaves this disk a day after a friend has sent back "
         "your list of trusted people"

@@ -60,6 +60,7 @@ WORDS: Mapping[Step, str] = {
     Step.RECOVER: "`pkn up --recover` asks for your 24 recovery words",
     Step.CHANGE_SETTING: "`pkn config set {setting} {value}` changes that",
     Step.SHOW_LOG: "`pkn log` shows more; with the setting log_level = debug it shows where",
+    Step.REVIEW: "`pkn status --review` shows what waits, and resumes sharing",
     Step.REPAIR: "run `{pkn} --home {home} repair --yes`; it keeps the damaged files, too",
 }
 

@@ -69,6 +69,7 @@ from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
 from pkn_protocol.control.people import ConnectRequest, Peer, Peers, People, Person, Readable
 from pkn_protocol.control.query import QueryRequest, QueryResult
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
+from pkn_protocol.control.review import Review, ReviewEntry
 from pkn_protocol.control.status import Alert, Identity, LogEntry, Setting, Settings, Status
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import (
@@ -102,6 +103,15 @@ class QueryUpdate:
 
     result: QueryResult
     final: bool
+
+
+class ReviewService(Protocol):
+    """Sharing that waits after an earlier state came back."""
+
+    async def review(self) -> Review: ...
+
+    async def resume(self, digest: str | None = None) -> Review:
+        """End the pause, unless the entries are others than those with this digest."""
 
 
 class StatusService(Protocol):
@@ -199,6 +209,8 @@ class FoldersService(Protocol):
 
     def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder, and follow it from then on."""
+
+    async def to_review(self) -> list[ReviewEntry]: ...
 
     async def unfollow(self, path: str) -> FollowedFolder:
         """Stop following a folder. Returns it as it was."""
@@ -398,6 +410,7 @@ class Services:
     """Everything the routes call."""
 
     status: StatusService
+    review: ReviewService
     identity: IdentityService
     items: ItemsService
     pages: PagesService
@@ -423,5 +436,7 @@ class Services:
     log: LogService
     browser: BrowserService
     lifecycle: Lifecycle
+    old_trust: Callable[[], str | None] = lambda: None
+    """A sentence that names the user's readers while they may be out of date."""
     problems: Callable[[], tuple[str, ...]] = tuple
     """What the user has to know, whatever they ask for."""

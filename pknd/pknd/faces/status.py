@@ -8,6 +8,7 @@ from importlib.metadata import version
 
 from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.records.ids import did_key
+from pknd.faces.review import old_trust
 from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.service import PeerDirectory, fetching_of
@@ -65,6 +66,9 @@ class StatusReport:
             return ()
         return tuple([one for check, slow in self._checks if thorough or not slow for one in await check()])
 
+    def old_trust(self) -> str | None:
+        return old_trust(self._env.store.pause, self._people.view, self._config.config.default_audience)
+
     async def status(self) -> Status:
         await self._env.store.looked()
         me, now = self._env.keys.author, self._env.now()
@@ -100,4 +104,5 @@ class StatusReport:
             reach=self._directory.reachability(),
             removed=(me, self._env.keys.device) in self._people.view.removed,
             alerts=await self.alerts(),
+            old_trust=self.old_trust(),
         )

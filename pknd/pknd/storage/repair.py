@@ -44,6 +44,7 @@ from pknd.storage.store.engine.replacement import (
 )
 from pknd.storage.store.engine.salvage import Salvaged, salvage
 from pknd.storage.store.errors import HomeInUse, translated
+from pknd.storage.store.pause import REPAIR, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get_row
 from pknd.storage.store.settings import remove_setting
@@ -167,6 +168,7 @@ def _fill(
     found.set_up_as_of_backup |= bool(done.partly & {"person", "epoch"})
     with target:
         target.execute("BEGIN IMMEDIATE")
+        note_rollback(target, Rollback(REPAIR, found.backup or 0, now))
         # A backup has the rows of blocks that lay in files, and not the files.
         forget_lost_files(target, files)
         if found.set_up_as_of_backup:

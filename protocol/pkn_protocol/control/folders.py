@@ -15,6 +15,7 @@ WATCHED = "watched"
 SCANNED = "scanned"
 AWAY = "away"
 STARTING = "starting"
+PAUSED = "paused"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +40,10 @@ class FollowedFolder:
     """Folder whose changes are published after `rest_s` seconds without a change.
 
     `audience` is that of new files. `state` is `watched`, `scanned` (the system tells of no changes there, so
-    the daemon looks now and then), `away` (no volume, or no files) or `starting`; later releases may add
-    others. `note` has the reason in words. `files` were published from the folder, `waiting` have changed and
+    the daemon looks now and then), `away` (no volume, or no files), `starting` or `paused` (until
+    `/v1/review`); later releases may add others.
+
+    `note` has the reason in words. `files` were published from the folder, `waiting` have changed and
     are not out yet. `gone` are items of deleted files; `left`, `failed`, `notes` and `ignored` are as in a
     summary of an import.
     """

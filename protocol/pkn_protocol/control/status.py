@@ -69,7 +69,8 @@ class Status:
     they agree, or nobody is there to compare with. `problems` are sentences that every command tells.
     `damaged`: the database is damaged, and nothing is written any more. `recovered` is there while
     friends are to give back whom the user trusts, and for a day after. `removed`: this machine has learnt
-    that it was removed from the user's devices.
+    that it was removed from the user's devices. `old_trust` is a sentence that names the readers while
+    they may be out of date (`/v1/review`).
     """
 
     id: str
@@ -99,6 +100,7 @@ class Status:
     reach: Reachability | None = None
     removed: bool = False
     alerts: tuple[Alert, ...] = ()
+    old_trust: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

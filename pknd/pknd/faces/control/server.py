@@ -40,6 +40,7 @@ from pknd.faces.control import (
     people,
     query,
     remarks,
+    review,
     settings,
     work,
 )
@@ -137,6 +138,7 @@ def _application(services: Services, acts: Acts, streams: Streams) -> web.Applic
     application.add_routes(
         [
             *daemon.routes(services.status, services.log, services.lifecycle, streams),
+            *review.routes(services.review, acts),
             *identity.routes(services.identity, acts),
             *device_removal.routes(services.device_removal, acts),
             *devices.routes(
@@ -165,6 +167,8 @@ def _application(services: Services, acts: Acts, streams: Streams) -> web.Applic
 
 async def _tell_problems(services: Services, request: web.Request, response: web.StreamResponse) -> None:
     problems = [in_words(problem) for problem in services.problems()]
+    if review.may_share(request) and (warning := services.old_trust()):
+        problems.append(in_words(warning))
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)
 

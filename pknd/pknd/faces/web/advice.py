@@ -27,6 +27,7 @@ WAYS: Mapping[Step, Way] = {
     Step.NAME_PERSON: Way("See the people around you", "/people"),
     Step.BLOCK_PERSON: Way("See this person", "/people/{person}"),
     Step.UNBLOCK_PERSON: Way("See this person", "/people/{person}"),
+    Step.REVIEW: Way("See what waits", "/review"),
     Step.LIST_CIRCLES: Way("See your circles", "/circles"),
     Step.LIST_DEVICES: Way("See your machines", "/devices"),
     Step.LIST_PEERS: Way("See the machines around yours", "/machine"),

@@ -141,7 +141,7 @@ class Face:
             "way": way_on,
             "in_words": in_words,
         }
-        self._templates.globals |= {"most_uploaded": MOST_COPIED_BYTES}
+        self._templates.globals |= {"old_trust": services.old_trust, "most_uploaded": MOST_COPIED_BYTES}
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""
@@ -174,7 +174,10 @@ class Face:
     def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
         """Render a template as the answer."""
         text = self._templates.get_template(template).render(
-            here=request.path, token=self.gate.form_token(request.get(COOKIE, "")), **context
+            here=request.path,
+            admitted=COOKIE in request,
+            token=self.gate.form_token(request.get(COOKIE, "")),
+            **context,
         )
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
 

@@ -67,6 +67,7 @@ class RemarkRelay:
             await self._woken.wait()
             self._woken.clear()
             while await self._env.store.read(self._is_due):
+                await self._env.store.pause.wait()
                 written = await self._env.store.write(self._write)
                 if not written:
                     break

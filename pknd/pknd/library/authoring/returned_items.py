@@ -10,6 +10,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pknd.formats.capture.captured import Captured
 from pknd.library.authoring.payloads import content_sizes, is_content_of
+from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import get_row, versions
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.recovery import recovery_progress
@@ -30,7 +31,7 @@ class ReturnedItems:
         self._me = me
         self._taken: set[Cid] = set()
         self._is_shared = shares_state(db)
-        if recovery_progress(db) is None and not self._is_shared:
+        if recovery_progress(db) is None and last_rollback(db) is None and not self._is_shared:
             return
         # A file here may be older than the item that another machine has gone on with.
         for length, row in db.execute(

@@ -68,7 +68,9 @@ class Joins:
                 )
             return save_invitation(db, text, own=False, petname=petname, now=now)
 
-        attempt = self._joining.begin(await self._env.store.write(work))
+        saved = await self._env.store.write(work)
+        await self._env.store.pause.allow(f"invitation {saved.number}")
+        attempt = self._joining.begin(saved)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(FIRST_ROUND_SECONDS):
                 await attempt.round_over.wait()

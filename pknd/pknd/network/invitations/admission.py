@@ -95,6 +95,10 @@ class Host:
         if saved is None or state is not m.JoinState.ADMITTED:
             log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])
             return m.Joined(state)
+        if self._env.store.pause.holds(f"invitation {saved.number}"):
+            # It may have been used or removed since.
+            log.event("invitation.paused", number=saved.number)
+            return m.Joined(m.JoinState.NOT_NOW)
         admit = self._admissions[saved.content.kind]
         again = saved.person is not None
         guest = Guest(peer, message.name, saved.petname, message.data, again, saved.number)

@@ -194,6 +194,7 @@ class Joining:
 
     async def _round(self, attempt: Attempt) -> None:
         try:
+            await self._env.store.pause.wait(f"invitation {attempt.saved.number}")
             await self._try(attempt)
         except _GivenUp:
             return
@@ -264,7 +265,7 @@ class Joining:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply
             old = not isinstance(reply, m.Joined)
-            problem = _TOO_OLD if old else "pknd there has a fault, which its log shows"
+            problem = _TOO_OLD if old else "pknd there has a fault or is paused, as its log shows"
         raise InviterNotReached((Unreached(join_address(*link.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:

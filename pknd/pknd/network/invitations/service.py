@@ -100,7 +100,9 @@ class InvitationDesk:
                 )
             return save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
 
-        return await self._change(work)
+        made = await self._change(work)
+        await self._env.store.pause.allow(f"invitation {made.number}")
+        return made
 
     async def invitations(self) -> shapes.Invitations:
         """List the invitations, used and expired ones for a month."""

@@ -48,7 +48,7 @@ class GrantKeeper:
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles):
-                if author in view.readers(circle):
+                if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self._grants_of(circle, link.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
         concerned = {view.me}
@@ -56,7 +56,7 @@ class GrantKeeper:
             if author in named.people:
                 concerned |= named.people
             tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
-            if tags:
+            if tags and self._people.may_get_key(named.id, author):
                 found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
         if view.circles or view.offered:
             found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))

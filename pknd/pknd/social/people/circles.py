@@ -170,7 +170,9 @@ class NamedCircles:
         return await self.circle(ref)
 
     async def _change(self, work: Callable[[sqlite3.Connection], list[Record]]) -> None:
-        await self._people.circles_changed(await self._env.store.write(work))
+        grants = await self._env.store.write(work)
+        await self._people.circles_changed(grants)
+        await self._people.release_keys(grants)
 
     def _own(self, ref: str) -> NamedCircle:
         view = self._people.view

@@ -13,6 +13,7 @@ from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 from pknd.storage.keys.device_record import keep_device_record, kept_device_record
 from pknd.storage.keys.secrets import is_recovering
+from pknd.storage.store.pause import RECOVERY, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import current
 from pknd.storage.store.settings import get_setting
@@ -40,6 +41,7 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
         record = kept_device_record(folder, keys.author, keys.device)
         if record is not None or is_recovering(folder):
             begin_recovery(db, now)
+            note_rollback(db, Rollback(RECOVERY, time=now))
         record = record or _device_record(env, now)
         ingest(db, record, now=now)
         written.append(record)

@@ -32,6 +32,7 @@ class Recovery:
 
     async def resume(self) -> None:
         """Put back a state that is in the store already, as after a repair."""
+        await self._env.store.pause.load(self._env.now())
         await self._return()
         await self.end_when_due()
 
@@ -44,6 +45,7 @@ class Recovery:
         async with self._lock:
             unknown = max((record.time for record in own if record.by == keys.device), default=None)
             if unknown is not None:
+                await self._env.store.pause.own_record_returned(unknown, now=self._env.now())
                 await self._env.store.write(lambda db: note_unknown_record(db, unknown))
             changed = await self._return()
             if changed:

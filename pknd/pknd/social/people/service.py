@@ -31,12 +31,13 @@ from pknd.social.trust.renewal import renew_circles, renewals_due
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.records.ingest import scope_of
 from pknd.storage.store.records.lookup import items_by_author
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.removal import remove_author
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.versions import set_near
-from pknd.storage.store.social.circles import epochs_of
+from pknd.storage.store.social.circles import epoch_of, epochs_of
 from pknd.storage.store.social.peers import peers
 from pknd.storage.store.social.people import (
     choose_petname,
@@ -151,6 +152,7 @@ class People:
             return ended
 
         ended = await self._env.store.write(work)
+        await self._env.store.pause.allow(_key_for(TRUSTED, author))
         await self.refresh()
         await self.admit_members()
         if not trusted_before:
@@ -258,6 +260,19 @@ class People:
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
 
+    def may_get_key(self, circle: str, reader: AuthorId) -> bool:
+        """Tell whether a reader gets a circle's key now. The readers of an earlier state wait."""
+        return reader == self.view.me or not self._env.store.pause.holds(_key_for(circle, reader))
+
+    async def release_keys(self, records: Sequence[Record]) -> None:
+        """Let the present readers of records have their keys during a pause: the user wrote for them."""
+        store, view, tags = self._env.store, self.view, set(map(scope_of, records))
+        if not store.pause.is_on:
+            return
+        circles = await store.read(lambda db: {one.circle for tag in tags if (one := epoch_of(db, tag))})
+        if await store.pause.allow(*(_key_for(one, who) for one in circles for who in view.readers(one))):
+            await self._tell()
+
     async def circles_changed(self, grants: Sequence[Record]) -> None:
         """Take note of new rosters and choices of named circles; give the grants to members."""
         await self.refresh()
@@ -282,6 +297,10 @@ class People:
     def _not_me(self, author: AuthorId, verb: str) -> None:
         if author == self._env.keys.author:
             raise DomainError(ErrorCode.CONFLICT, f"you cannot {verb} yourself")
+
+
+def _key_for(circle: str, reader: AuthorId) -> str:
+    return f"key {circle} {reader.hex()}"
 
 
 def _last_seen(db: sqlite3.Connection) -> dict[AuthorId, int]:

@@ -11,7 +11,7 @@ import tarfile
 from collections.abc import Callable
 from pathlib import Path
 
-from pkn_protocol.records.ids import BadId, Cid, cid_text, matches, parse_cid
+from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, matches, parse_cid
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.disk import sync_path
@@ -30,6 +30,7 @@ from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
 from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, seed_of_words
 from pknd.storage.store.engine.database import DATABASE_NAME
+from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
 
 _FILE = 1
 _MOST_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
@@ -49,6 +50,8 @@ class Restored:
     made: int
     items: int
     aside: str | None
+    trusted: tuple[str, ...]
+    """Names of the people whom the user trusted then."""
 
 
 def is_used(home: Home) -> bool:
@@ -87,12 +90,13 @@ def restore(
                 OpeningReader(file, header, key), unpacked, lambda: progress(file.tell(), size, "restoring")
             )
             items = _take_in_files(unpacked, header)
+            trusted = _pause_sharing(unpacked, header, now)
             _sync_all(unpacked)
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
             raise
     aside = put_home_in_place(home.folder, now=now)
-    return Restored(header.time, items, None if aside is None else str(aside))
+    return Restored(header.time, items, None if aside is None else str(aside), trusted)
 
 
 def _key(home: Home, header: Header, secret: str) -> bytes:
@@ -185,6 +189,14 @@ def _take_in_files(folder: Path, header: Header) -> int:
             "SELECT count(*) FROM record WHERE author = ? AND head AND shown", (header.author,)
         ).fetchone()
     return int(row[0])
+
+
+def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
+    """Mark the database as an earlier state, and name the people who are trusted in it."""
+    with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
+        note_rollback(db, Rollback(RESTORE, header.time, now))
+        people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
+        return tuple(petname or did_key(author) for petname, author in people)
 
 
 def _block_name(cid: bytes) -> str:

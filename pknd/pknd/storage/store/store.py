@@ -36,6 +36,7 @@ from pknd.storage.store.errors import translated
 from pknd.storage.store.index import index
 from pknd.storage.store.index.unread_feed import UnreadFeed
 from pknd.storage.store.news.arrivals import ArrivalFeed
+from pknd.storage.store.pause import Pause
 from pknd.storage.store.records.row_feed import RowFeed
 
 T = TypeVar("T")
@@ -77,6 +78,7 @@ class Store:
         self.rows = RowFeed(connection)
         self.arrivals = ArrivalFeed(connection)
         self.unread = UnreadFeed(connection)
+        self.pause = Pause(self.write)
         self._daily: Future[Path] | None = None
         self._checked_bytes = checked_bytes
         self._looked: Future[None] | None = None

@@ -54,6 +54,7 @@ class OwnFeeds:
         secret = urlsafe_b64encode(self._env.random_bytes(_SECRET_BYTES)).decode()
         text, now = json.dumps(to_json(choice, defaults=False), sort_keys=True), self._env.now()
         stored = await self._env.store.write(lambda db: serve_feed(db, secret, text, now=now))
+        await self._env.store.pause.allow(f"feed {stored.number}")
         return _shape(stored, await self._site())
 
     async def served(self) -> ServedFeeds:
@@ -110,7 +111,7 @@ class OwnFeeds:
             return served_feed_with(db, secret)
 
         found = await self._env.store.read(work)
-        if found is None:
+        if found is None or self._env.store.pause.holds(f"feed {found.number}"):
             raise _unknown()
         return from_json(FeedChoice, json.loads(found.choice))
 

@@ -8,9 +8,9 @@ from contextlib import aclosing, suppress
 from functools import partial
 from pathlib import Path
 
-from pkn_protocol.control.folders import AWAY, SCANNED, STARTING, WATCHED
+from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary
+from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary, PlannedFile
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.threads import from_any_thread
@@ -83,6 +83,7 @@ class Follower:
         self._is_dirty = True
         try:
             while True:
+                await self._sit_out_pause()
                 await self._turn()
                 with suppress(TimeoutError):
                     # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.
@@ -93,6 +94,24 @@ class Follower:
                 self._wake.clear()
         finally:
             self._watch(frozenset())
+
+    async def planned(self) -> tuple[PlannedFile, ...] | None:
+        """List the files that would be published now, with their audiences; None while the folder is away."""
+        known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
+        found = await in_own_thread(partial(scan, self.folder, known))
+        if found is None:
+            return None
+        chosen = Chosen(list(found.changed.values()), self.folder.usual, keeps=True)
+        request = ImportRequest((str(self.folder.path),), self.folder.audience, dry_run=True)
+        return (await self._import(request, chosen)).files
+
+    async def _sit_out_pause(self) -> None:
+        pause, what = self._env.store.pause, f"folder {self.folder.path}"
+        if pause.holds(what):
+            self._watch(frozenset())
+            self.state, self.note = PAUSED, "it waits for your review"
+            await pause.wait(what)
+            self.state, self.note, self._is_dirty = STARTING, "", True
 
     async def _turn(self) -> None:
         """Scan the folder if it is time, and publish what has rested. If not, look at the waiting files."""

@@ -20,6 +20,7 @@ from pkn_protocol.control.folders import (
     FollowedFolders,
     FollowRequest,
 )
+from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pknd.base.errors import DomainError
@@ -95,11 +96,26 @@ class Folders:
         stamps = [found.stamps[path] for path, one in found.changed.items() if shown(one.path) not in failed]
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._end(folder.path)
+        await self._env.store.pause.allow(f"folder {folder.path}")
         self._begin(folder)
         people = self._importer.people
         yield await self._env.store.read(
             partial(with_too_wide, summary=summary, roots=asked.paths, people=people)
         )
+
+    async def to_review(self) -> list[ReviewEntry]:
+        """Describe each folder with the files that it would publish now."""
+        entries = []
+        for one in list(self._followers.values()):
+            path = shown(one.folder.path)
+            audience = audience_label(self._importer.people, one.folder.audience or one.folder.usual)
+            try:
+                files = await one.planned()
+                note = "; it is away, so its files cannot be listed" if files is None else ""
+            except DomainError as error:
+                files, note = None, f"; its files cannot be listed: {error.message}"
+            entries.append(ReviewEntry("folder", path, f"{path}, to {audience}{note}", files or ()))
+        return entries
 
     async def unfollow(self, path: str) -> shapes.FollowedFolder:
         """Stop following a folder; its items stay."""

@@ -201,6 +201,7 @@ def script() -> Script:
 def services(script: Script, home: Home) -> Services:
     every = cast(Any, ScriptedServices(script))
     return Services(
+        review=every,
         status=every,
         identity=cast(Any, SimpleNamespace()),
         items=every,

@@ -20,6 +20,7 @@ from urllib.parse import quote
 from pknd.base.disk import sync_path
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
+from pknd.storage.store.pause import COPY, Rollback, note_rollback
 
 BACKUPS_NAME = "backups"
 KEPT_BACKUPS = 2
@@ -111,8 +112,11 @@ def make_backup(
             _copy(source, copy, copied)
             # A copy is one file: no log of its own beside it.
             copy.execute("PRAGMA journal_mode = DELETE").fetchall()
-            sync_path(temporary)
             problem = problem_of(copy)
+            if problem is None:
+                # A user may put the copy in the place of the database by hand.
+                note_rollback(copy, Rollback(COPY, as_of=now))
+            sync_path(temporary)
         go_on()
         if problem is not None:
             is_whole = problem_of(source) is None

@@ -1,0 +1,85 @@
+"""The review after a restore, a repair or a recovery, and the question before sharing without one."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+from pkn_cli.asking import confirm
+from pkn_cli.client import path_of
+from pkn_cli.context import App
+from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.terminal import can_ask
+from pkn_cli.reading import read
+from pkn_protocol.control.review import Review
+
+_READING_SECONDS = 3600.0
+"""On a new machine the daemon reads every file of the followed folders."""
+_KINDS = {
+    "person": ("People you trust", "untrust PERSON"),
+    "circle": ("Circles", "circle remove CIRCLE PERSON"),
+    "device": ("Your other machines, which get private items too", "device remove DEVICE"),
+    "folder": ("Followed folders, and the files that would be published", "unfollow FOLDER"),
+    "feed": ("Served feeds", "feed serve --stop NUMBER"),
+    "invitation": ("Open invitations", "invite remove NUMBER"),
+    "join": ("Invitations that you accepted", "join --give-up NUMBER"),
+    "remarks": ("Comments and ratings", ""),
+    "setting": ("Settings", "config set KEY VALUE"),
+}
+"""The heading of each kind, and the command that changes it."""
+
+
+def review_sharing(app: App, *, yes: bool) -> None:
+    """Show what waits, and resume sharing if the user agrees."""
+    with StatusLine("looking at what waits", enabled=not app.json):
+        reply = app.client.get(path_of("review"), seconds=_READING_SECONDS)
+    review = read(Review, reply)
+    if review.waiting and not app.json:
+        _print(app, review)
+        if not yes and can_ask():
+            confirm("Resume sharing with all of this?", otherwise="sharing stays paused")
+            yes = True
+    if review.waiting and yes:
+        with StatusLine("resuming", enabled=not app.json):
+            app.client.ask(
+                "POST", path_of("review"), body={"digest": review.digest}, seconds=_READING_SECONDS
+            )
+    if app.json:
+        app.print_json({**reply, "waiting": review.waiting and not yes})
+    elif not review.waiting:
+        app.say("Nothing waits; your daemon shares as usual")
+    else:
+        app.say("Sharing is resumed" if yes else f"To resume sharing: {app.typed('status --review --yes')}")
+
+
+def tell_of_pause(app: App) -> None:
+    app.note(f"sharing is paused until you have checked it: {app.typed('status --review')}")
+
+
+def confirm_old_trust(app: App) -> None:
+    """Name readers who may be out of date, and ask before sharing with them."""
+    try:
+        warning = app.client.get(path_of("status")).get("old_trust")
+    except Failure:
+        return  # the command meets the same failure, and reports it
+    if warning:
+        app.warn(warning)
+        confirm("Go on with these readers?", otherwise="nothing was shared")
+
+
+def _print(app: App, review: Review) -> None:
+    app.advise(f"Sharing is paused because {review.cause}. Look for things that you had ended before.")
+    for kind, group in groupby(review.entries, key=lambda one: one.kind):
+        heading, command = _KINDS.get(kind, (harmless(kind), ""))
+        entries = list(group)
+        app.say(f"\n{heading}:")
+        for one in entries:
+            app.say(f"  {harmless(one.text)}")
+            for file in one.files:
+                app.say(harmless(f"    {file.path.removeprefix(one.ref + '/')}, to {file.audience}"))
+        if command:
+            app.say(f"  → to change: {app.typed(command)}")
+        if any(one.files for one in entries):
+            app.say(f"  → to keep a file back: {app.typed('import FILE --to private')}")
+    app.say()

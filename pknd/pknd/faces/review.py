@@ -1,0 +1,142 @@
+"""The review that ends the pause of sharing after a restore, a repair or a recovery."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from hashlib import blake2b
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import InvitationState, JoinState
+from pkn_protocol.control.review import Review, ReviewEntry
+from pkn_protocol.control.status import Alert, SettingSource
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, did_key
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.services import Services
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, Pause
+from pknd.storage.store.records.relayed import due_remarks
+
+_CAUSES = {
+    RESTORE: "a backup was restored",
+    REPAIR: "the database was repaired",
+    RECOVERY: "your identity was recovered",
+    COPY: "an earlier copy of the database came back",
+}
+_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
+"""Settings that decide what others learn."""
+_MOST_NAMED = 12
+_MOST_WARNING_CHARS = 600
+"""The warning travels in a header."""
+
+
+class SharingReview:
+    """Lister of all that an earlier state would share. `resumed` is awaited after the user's yes."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        services: Callable[[], Services],
+        resumed: Callable[[], Awaitable[None]],
+    ) -> None:
+        self._env = env
+        self._pause = env.store.pause
+        self._people = people
+        self._services = services
+        self._resumed = resumed
+
+    async def alerts(self) -> list[Alert]:
+        if not self._pause.is_on:
+            return []
+        text = (
+            f"sharing is paused because {_cause(self._pause)}. Followed folders, served feeds, invitations "
+            "and keys for the people you trust wait until you have checked them"
+        )
+        return [Alert("paused", text, Notice("", NextStep(Step.REVIEW)))]
+
+    async def review(self) -> Review:
+        if not self._pause.is_on:
+            return Review(waiting=False)
+        entries = tuple([one async for one in self._entries()])
+        digest = blake2b(ascii(entries).encode(), digest_size=8).hexdigest()
+        return Review(True, _cause(self._pause), entries, digest)
+
+    async def resume(self, digest: str | None = None) -> Review:
+        if self._pause.is_on:
+            if digest is not None and digest != (await self.review()).digest:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    "the list has changed since you saw it, so sharing stays paused",
+                    NextStep(Step.REVIEW),
+                )
+            await self._pause.end()
+            log.event("sharing.resumed")
+            await self._resumed()
+        return Review(waiting=False)
+
+    async def _entries(self) -> AsyncIterator[ReviewEntry]:
+        services, view = self._services(), self._people.view
+        recovered = (await services.status.status()).recovered
+        if recovered is not None and recovered.written is None:
+            yield ReviewEntry(
+                "person", "", "your list is not back yet; connect to a friend before you resume"
+            )
+        for person in sorted(view.trusted, key=view.name):
+            yield ReviewEntry("person", did_key(person), _names(view, [person]))
+        for name, members in _circles(view).items():
+            yield ReviewEntry("circle", name, f"{name}: {_names(view, members)}")
+        for device in (await services.devices.devices()).devices:
+            if not device.this and device.removed is None:
+                yield ReviewEntry("device", device.id, f"{device.name} {device.id[:8]}".strip())
+        for folder in await services.folders.to_review():
+            yield folder
+        for feed in (await services.own_feeds.served()).feeds:
+            text = f"number {feed.number}, with items for {feed.choice.audience}"
+            yield ReviewEntry("feed", str(feed.number), text)
+        for one in (await services.invitations.invitations()).invitations:
+            if one.state is InvitationState.OPEN:
+                guest = "a new machine of yours" if one.kind == "device" else one.petname or "a person"
+                yield ReviewEntry("invitation", str(one.number), f"number {one.number}, for {guest}")
+        for join in (await services.joins.joins()).joins:
+            if join.state is JoinState.TRYING:
+                inviter = join.petname or ", ".join(join.addresses)
+                yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
+        if await self._env.store.read(lambda db: due_remarks(db, view.me, most=1)):
+            yield ReviewEntry("remarks", "", "remarks on your items go on to the other readers of each item")
+        for setting in (await services.config.settings()).settings:
+            if setting.key in _SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
+                yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")
+
+
+def old_trust(pause: Pause, view: PeopleView, default_audience: str) -> str | None:
+    """Name the readers of an earlier state, for a user who shares something; None without a pause."""
+    if not pause.is_on:
+        return None
+    facts = [
+        f"the default audience is {default_audience}",
+        f"you trust {_names(view, view.trusted, _MOST_NAMED)}",
+        *(f"{name} has {_names(view, members, _MOST_NAMED)}" for name, members in _circles(view).items()),
+    ]
+    text = f"{_cause(pause)}, so your readers may be out of date: {'; '.join(facts)}"
+    if len(text) > _MOST_WARNING_CHARS:
+        text = f"{text[:_MOST_WARNING_CHARS]}…"
+    return Notice(text, NextStep(Step.REVIEW))
+
+
+def _cause(pause: Pause) -> str:
+    return "" if pause.rollback is None else _CAUSES[pause.rollback.cause]
+
+
+def _circles(view: PeopleView) -> dict[str, frozenset[AuthorId]]:
+    circles = sorted(view.circles.items())
+    return {circle_label(view, one): readers for key, one in circles if (readers := view.readers(key))}
+
+
+def _names(view: PeopleView, people: Iterable[AuthorId], most: int | None = None) -> str:
+    names = [f'"{name}"' if claimed else name for name, claimed in sorted(map(view.name, people))]
+    more = f" and {len(names) - most} more" if most is not None and len(names) > most else ""
+    return ", ".join(names[:most]) + more or "nobody"

@@ -1,0 +1,59 @@
+"""The page that shows what an earlier state would share, and resumes sharing."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.work import ImportRequest, ImportSummary
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, field, go_to
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/review", _show),
+        web.post("/review", _resume),
+        web.post("/review/private", _keep_private),
+        web.post("/review/{kind:person|folder|feed|invitation|join}", _drop),
+    ]
+
+
+async def _show(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    return face.page(request, "review.html", review=await face.services.review.review())
+
+
+async def _resume(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.services.review.resume(field(await face.form(request), "digest"))
+    return go_to("/review")
+
+
+async def _keep_private(request: web.Request) -> web.StreamResponse:
+    """Import a file as a private item. A followed folder keeps that audience."""
+    face = request.app[FACE]
+    wanted = ImportRequest((field(await face.form(request), "file"),), "private")
+    *_, summary = [step async for step in face.services.work.import_paths(wanted)]
+    if isinstance(summary, ImportSummary) and summary.failed:
+        raise DomainError(ErrorCode.NOT_CAPTURED, summary.failed[0].error)
+    return go_to("/review")
+
+
+async def _drop(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    services, ref = face.services, field(await face.form(request), "ref")
+    match request.match_info["kind"]:
+        case "person":
+            await services.people.untrust(ref)
+        case "folder":
+            await services.folders.unfollow(ref)
+        case _ if not ref.isdecimal():
+            raise DomainError(ErrorCode.BAD_REQUEST, "the form names no number", "open the page again")
+        case "feed":
+            await services.own_feeds.stop(int(ref))
+        case "invitation":
+            await services.invitations.remove(int(ref))
+        case "join":
+            await services.joins.give_up(int(ref))
+    return go_to("/review")

@@ -1,0 +1,98 @@
+"""The pause of automatic sharing after an earlier state of the database came back.
+
+Such a state still has folders, invitations and trust that the user has given up since. The mark lies in the
+database itself, so no crash separates the two.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sqlite3
+from collections.abc import Awaitable, Callable
+from dataclasses import asdict, replace
+
+from pkn_protocol.values import value_class
+from pknd.storage.store.settings import get_setting, put_setting
+
+RESTORE, REPAIR, RECOVERY, COPY = "restore", "repair", "recovery", "copy"
+_SETTING = "rollback"
+
+
+@value_class
+class Rollback:
+    """The last return to an earlier state. Changes between `as_of` and `time` (ms since 1970) may be lost.
+
+    `time` is 0 until the daemon has started. `allowed` is what the user has asked for during the pause.
+    """
+
+    cause: str
+    as_of: int = 0
+    time: int = 0
+    reviewed: bool = False
+    allowed: frozenset[str] = frozenset()
+
+
+def last_rollback(db: sqlite3.Connection) -> Rollback | None:
+    value = get_setting(db, _SETTING)
+    if value is None:
+        return None
+    fields = json.loads(value)
+    return Rollback(**{**fields, "allowed": frozenset(fields["allowed"])})
+
+
+def note_rollback(db: sqlite3.Connection, rollback: Rollback) -> None:
+    put_setting(db, _SETTING, json.dumps(asdict(rollback), default=sorted).encode())
+
+
+class Pause:
+    """The pause in a running daemon. Code that shares without an act of the user asks `holds` first."""
+
+    def __init__(
+        self, write: Callable[[Callable[[sqlite3.Connection], Rollback | None]], Awaitable[Rollback | None]]
+    ) -> None:
+        self.rollback: Rollback | None = None
+        self._write = write
+        self._changed = asyncio.Event()
+
+    @property
+    def is_on(self) -> bool:
+        return self.rollback is not None and not self.rollback.reviewed
+
+    def holds(self, what: str = "") -> bool:
+        """Tell whether something has to wait; `what` as in `allow`."""
+        return self.rollback is not None and self.is_on and what not in self.rollback.allowed
+
+    async def wait(self, what: str = "") -> None:
+        """Return as soon as something need not wait."""
+        while self.holds(what):
+            await self._changed.wait()
+
+    async def load(self, now: int) -> None:
+        """Read the mark when the daemon starts."""
+        await self._change(lambda old: old and replace(old, time=old.time or now))
+
+    async def own_record_returned(self, time: int, *, now: int) -> None:
+        """Pause because this device signed a record at `time` and forgot it, unless the cause is known."""
+        await self._change(lambda old: old if old and time <= old.time else Rollback(COPY, 0, max(time, now)))
+
+    async def allow(self, *things: str) -> bool:
+        """Exempt what the user has just asked for; return whether any of it was waiting."""
+        if not any(map(self.holds, things)):
+            return False
+        await self._change(lambda old: old and replace(old, allowed=old.allowed.union(things)))
+        return True
+
+    async def end(self) -> None:
+        await self._change(lambda old: old and replace(old, reviewed=True, allowed=frozenset()))
+
+    async def _change(self, changed: Callable[[Rollback | None], Rollback | None]) -> None:
+        def work(db: sqlite3.Connection) -> Rollback | None:
+            old = last_rollback(db)
+            if (new := changed(old)) is not None and new != old:
+                note_rollback(db, new)
+            return new
+
+        self.rollback = await self._write(work)
+        self._changed.set()
+        self._changed.clear()

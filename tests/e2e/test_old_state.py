@@ -1,0 +1,201 @@
+"""An earlier state that comes back shares nothing until the user has seen it and said yes."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from pkn_protocol.control.feeds import FeedChoice
+from pkn_protocol.control.folders import PAUSED, FollowRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
+from pknd.base.errors import DomainError
+from pknd.social.people.recovery_writer import is_written
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import Home
+from pknd.storage.repair import repair
+from pknd.storage.store.engine.backups import backups
+from pknd.storage.store.social.recovery import own_recovery_records
+from tests.e2e.harness import Node, running
+from tests.e2e.inside import Inside, until, until_so
+from tests.e2e.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
+from tests.e2e.test_not_for_others import titles
+from tests.pknd.faces.web.test_pages import Browser
+
+YEAR_MS = 365 * 86_400_000
+
+
+async def back_up(person: Inside) -> None:
+    await asyncio.to_thread(
+        make_backup,
+        Home(person.folder),
+        person.folder.with_suffix(".backup"),
+        with_files=True,
+        now=person.now(),
+        random_bytes=os.urandom,
+        progress=lambda *_: None,
+    )
+
+
+def go_back(person: Inside) -> None:
+    file = person.folder.with_suffix(".backup")
+    restore(Home(person.folder), file, secret="", replace=True, now=person.now(), progress=lambda *_: None)
+
+
+async def is_paused(person: Inside) -> bool:
+    return "paused" in [one.code for one in (await person.daemon.report.status()).alerts]
+
+
+async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> None:
+    anna, bruno, notes = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), tmp_path / "notes"
+    notes.mkdir()
+
+    def save(title: str) -> None:
+        (notes / f"{title}.md").write_text(f"# {title}\n\nAll about {title}.\n")
+
+    async with bruno.running():
+        async with anna.running():
+            await befriend(anna, bruno)
+            save("Kale")
+            _ = [step async for step in anna.daemon.folders.follow(FollowRequest(str(notes), "public", 0))]
+            await back_up(anna)
+            save("Leek")
+            await until_read(bruno, "Leek")
+            await anna.daemon.folders.unfollow(str(notes))
+        save("Diary")
+        go_back(anna)
+        async with (
+            anna.running(),
+            aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session,
+        ):
+            await meet(anna, bruno)
+            await until_read(anna, "Leek")
+            assert [one.state for one in (await anna.daemon.folders.listed()).folders] == [PAUSED]
+            address, enter, secret = (await anna.daemon.browser.open()).partition("/enter/")
+            browser = Browser(session, address)
+            assert "Bruno" not in (await browser.get("/write"))[1]
+            assert 'href="/review"' in (await browser.get(enter + secret))[1]
+            assert "you trust Bruno" in (await browser.get("/write"))[1]
+            _, page = await browser.get("/review")
+            assert "Diary.md</code> to public" in page and "Leek.md" not in page
+            _, page = await browser.send("/review/private", file=str(notes / "Diary.md"))
+            assert "Diary.md" not in page
+            seen = (await anna.daemon.review.review()).digest
+            save("Peas")
+            assert (await browser.send("/review", digest=seen))[0] == 409
+            seen = (await anna.daemon.review.review()).digest
+            assert "Nothing waits" in (await browser.send("/review", digest=seen))[1]
+            await until_read(bruno, "Peas")
+            assert titles(bruno) == {"Kale", "Leek", "Peas"}
+        async with anna.running():
+            assert not await is_paused(anna)
+
+
+async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> None:
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with anna.running() as daemon:
+        anna.listen = f"127.0.0.1:{daemon.network.port}"
+        old = await daemon.invitations.invite(InviteRequest())
+        secret = (await daemon.own_feeds.serve(FeedChoice())).address.split("/")[-2]
+        await back_up(anna)
+    go_back(anna)
+    async with anna.running() as daemon, bruno.running(), chiara.running():
+        assert {"feed", "invitation"} <= {one.kind for one in (await daemon.review.review()).entries}
+        assert (await bruno.daemon.joins.join(JoinRequest(old.invitation))).state is JoinState.TRYING
+        with pytest.raises(DomainError):
+            await daemon.own_feeds.read(secret, None)
+        new = await daemon.invitations.invite(InviteRequest())
+        assert (await chiara.daemon.joins.join(JoinRequest(new.invitation))).state is JoinState.JOINED
+        assert len(opinions(anna)) == 1
+        await daemon.review.resume()
+        assert (await daemon.own_feeds.read(secret, None))[1]
+        bruno.daemon.joining.retry_all()
+        await until("Bruno to be admitted", lambda: len(opinions(anna)) == 2)
+
+
+async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop = another_machine(anna)
+    async with bruno.running():
+        async with anna.running():
+            await anna.daemon.people.trust(key(bruno), petname="Bruno")
+            await bruno.daemon.people.trust(key(anna), petname="Anna")
+            await join(laptop, anna)
+            await write(anna, "Sealed", "trusted")
+            await back_up(anna)
+        go_back(anna)
+        async with anna.running():
+            async with laptop.running():
+                await meet(laptop, anna)
+                await until_read(laptop, "Sealed")
+                assert not await is_paused(laptop)
+            await meet(anna, bruno)
+            await write(anna, "Open", "public")
+            await until_read(bruno, "Open")
+            assert not (await bruno.daemon.people.person(key(anna))).granted
+            await anna.daemon.review.resume()
+            await until_read(bruno, "Sealed")
+
+
+@pytest.mark.parametrize("mishap", ["repaired", "copied by hand", "lost"])
+async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: str) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        await anna.env.store.maintain(now=anna.now())
+        await until("the daily copy", lambda: bool(backups(anna.folder)))
+        assert not await is_paused(anna)
+    database = Home(anna.folder).database
+    if mishap == "repaired":
+        database.write_bytes(database.read_bytes()[:5000])
+        assert repair(anna.folder, now=anna.now()).repaired
+    elif mishap == "lost":
+        database.unlink()
+    else:
+        shutil.copyfile(backups(anna.folder)[0], database)
+    for offset in (0, YEAR_MS):
+        anna.offset = offset
+        async with anna.running():
+            assert await is_paused(anna)
+
+
+async def test_a_home_that_was_copied_back_pauses_when_a_friend_knows_more(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    async with anna.running():
+        me = anna.env.keys.author
+    shutil.copytree(anna.folder, tmp_path / "copy")
+    async with bruno.running():
+        async with anna.running():
+            await befriend(anna, bruno)
+            await until_so(
+                "the state to be written", lambda: anna.env.store.read(lambda db: is_written(db, me)), True
+            )
+            await until(
+                "Bruno to keep it",
+                lambda: bool(bruno.env.store.read_now(lambda db: own_recovery_records(db, me))),
+            )
+        anna.folder = tmp_path / "copy"
+        async with anna.running():
+            await meet(anna, bruno)
+            await until_so("the pause", lambda: is_paused(anna), True)
+
+
+def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Path) -> None:
+    """The release c4ce1ba4 made the file."""
+    anna, file = Node("Anna", tmp_path), Path(__file__).with_name("homes") / "schema-20.backup"
+    done = anna.run("restore", str(file), "--yes", text="kale and leek")
+    assert "out of date: Bruno" in done.stdout and "status --review" in done.stderr
+    with running(anna):
+        [diary] = anna.query("hedgehog")
+        assert diary["audience"] == "private" and "under the shed" in anna.run("show", diary["id"]).stdout
+        assert anna.run("verify").returncode == 0
+        assert all("status --review" in anna.run(command).stdout for command in ("status", "doctor"))
+        assert "you trust Bruno; garden has Bruno" in anna.run("publish", "-", text="# Peas\n").stderr
+        assert "garden: Bruno" in anna.run("status", "--review").stdout
+        assert anna.pkn("status", "--review")["waiting"]
+        assert not anna.pkn("status", "--review", "--yes")["waiting"]
+        assert "--review" not in anna.run("status").stdout
