@@ -2,7 +2,32 @@
 
 from __future__ import annotations
 
+import re
+
+from pknd.formats.capture.marks import plain_prose
+
 EXCERPT_CHARS = 280
+MARKDOWN = "text/markdown"
+_READ_CHARS = (1024, 8192)
+"""The second is for texts that begin with badges or long addresses."""
+_RAW = re.compile(r"\]\(|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
+
+
+def markdown_excerpt(text: str, title: str) -> str:
+    """Make the excerpt of a Markdown text, without its marks."""
+    for length in _READ_CHARS:
+        plain = plain_prose(text[:length])
+        if len(text) <= length or len(plain) > 2 * EXCERPT_CHARS:
+            break
+    return excerpt_of(plain, title)
+
+
+def shown_excerpt(excerpt: str, media_type: str | None) -> str:
+    """Remove marks from the excerpt of a record, if it has some: earlier programs signed them."""
+    if media_type != MARKDOWN or _RAW.search(excerpt) is None:
+        return excerpt
+    return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())
 
 
 def excerpt_of(text: str, title: str) -> str:

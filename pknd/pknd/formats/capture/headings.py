@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from pknd.formats.capture.marks import plain_inline
+
 # A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules.
 # Behind properties of Logseq a heading is a section: its pages are called by their file.
 _LINE_BEFORE = re.compile(
@@ -29,18 +31,6 @@ _HEADING = re.compile(
 _LOOKED_AT_CHARS = 4096
 _CLOSING = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
 _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
-_MARKUP = (
-    (re.compile(r"\s*(?:\{[#:.][^}]*\}|\^[\w-]+)\s*$"), ""),  # an anchor
-    (re.compile(r"!\[[^\]]*\]\([^)]*\)|!\[\[[^\]]*\]\]"), ""),
-    (re.compile(r"\[\[(?:[^\]|]*\|)?([^\]|]+)\]\]"), r"\1"),
-    (re.compile(r"\[([^\]]+)\](?:\([^)]*\)|\[[^\]]*\])"), r"\1"),
-    (re.compile(r"</?[a-zA-Z][^>]*>"), ""),
-    (re.compile(r"(`+)(.+?)\1"), r"\2"),
-    (re.compile(r"(\*{1,3}|~~|==)(?=\S)(.+?)(?<=\S)\1"), r"\2"),
-    (re.compile(r"(?<!\w)(_{1,3})(?=\S)(.+?)(?<=\S)\1(?!\w)"), r"\2"),
-    (re.compile(r"\\([!-/:-@\[-`{-~])"), r"\1"),
-)
-_MARKS = frozenset("[]<>`*~=_\\{^")
 
 
 def heading_of(body: str) -> str:
@@ -59,9 +49,7 @@ def heading_of(body: str) -> str:
 def plain_title(text: str) -> str:
     """One line of Markdown as it is read: no marks, and none of a closing `#`. `C#` keeps its own."""
     text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
-    if not _MARKS.isdisjoint(text):
-        for mark, seen in _MARKUP:
-            text = mark.sub(seen, text)
+    text = plain_inline(text[:_LOOKED_AT_CHARS])
     return "" if is_placeholder(text) else " ".join(text.split())
 
 

@@ -15,7 +15,7 @@ from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.text.whole import both_stems, read_stems
-from pknd.formats.capture.excerpts import clipped, excerpt_of
+from pknd.formats.capture.excerpts import MARKDOWN, clipped, excerpt_of, markdown_excerpt
 from pknd.formats.capture.html import seen_text
 
 
@@ -64,7 +64,8 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     whole = item_text(title, text, item.url)
     lang = item.lang or guess_language(whole, item.default_lang)
     shown = text if item.excerpt is None else item.excerpt
-    excerpt = clipped(excerpt_of(shown, item.title), limits.EXCERPT_BYTES)
+    beginning = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
+    excerpt = clipped(beginning(shown, item.title), limits.EXCERPT_BYTES)
     index = read_stems(whole, lang)
     stems, seen = index.analysed, seen_text(text, item.media_type)
     if seen is not text:

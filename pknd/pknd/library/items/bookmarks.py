@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import address_of
 from pknd.formats.capture.captured import ItemKind
-from pknd.formats.capture.excerpts import excerpt_of
+from pknd.formats.capture.excerpts import markdown_excerpt
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.items.remarks import named, tags_of
 from pknd.network.contents.content import read_text
@@ -86,7 +86,9 @@ class BookmarkList:
                     time=one.time,
                     audience=audience_label(view, held.record.audience or PUBLIC),
                     tags=tuple(dict.fromkeys((*item.tags, *_added_tags(db, held.record, view, now)))),
-                    note=excerpt_of(read_text(db, self._files, held, most=_NOTE_BYTES) or "", item.title),
+                    note=markdown_excerpt(
+                        read_text(db, self._files, held, most=_NOTE_BYTES) or "", item.title
+                    ),
                 )
             )
         # A bookmark without its page is called by its address.

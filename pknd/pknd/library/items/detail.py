@@ -68,7 +68,7 @@ def detail_of(
         expires=record.expires,
         tags=item.tags,
         lang=item.lang,
-        excerpt=item.excerpt,
+        excerpt=summary.excerpt,
         audience=summary.audience,
         url=item.url,
         name=item.name,

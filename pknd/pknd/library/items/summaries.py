@@ -9,6 +9,7 @@ from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
+from pknd.formats.capture.excerpts import shown_excerpt
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.circles import PUBLIC
@@ -56,7 +57,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         distance=view.distances.get(record.author),
         time=record.time,
         tags=item.tags,
-        excerpt=item.excerpt,
+        excerpt=shown_excerpt(item.excerpt, None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,

@@ -1,0 +1,107 @@
+"""Removal of Markdown's marks, for titles, excerpts and passages. Code stays as it was written.
+
+Short expressions clean a few hundred characters, which may be cut out of a text anywhere. A parser would
+have to read the whole text.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from html import unescape
+from typing import TypeAlias
+
+_Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
+"""A mark without which the pattern need not be tried, the pattern, and what stays of a match."""
+
+_TARGET = r"\((?>[^()\n]|\([^()\n]*+\))*+(?:\)|\Z)"
+_WORDS = r"((?>[^\[\]]|\[[^\[\]]*+\])*+)"
+# Only elements of HTML: the <T> of Vec<T> is none.
+_WITHIN_WORDS = "a|abbr|b|big|cite|code|del|em|font|i|ins|kbd|mark|s|samp|small|span|strong|sub|sup|tt|u|var"
+_BETWEEN_WORDS = (
+    "aside|audio|blockquote|br|center|dd|details|div|dl|dt|figcaption|figure|h[1-6]|hr|iframe|img|li|ol|p"
+    "|path|picture|pre|section|source|summary|svg|table|tbody|td|th|thead|tr|ul|video"
+)
+_BLOCKS: Sequence[_Rule] = (
+    # A passage begins inside of a link.
+    ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
+    (">", re.compile(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
+    # Lines of marks alone: fences, rules, underlines of headings, the lines below the heads of tables.
+    ("", re.compile(r"^[ \t]*(?:(?:```|~~~|:::)[^\n`]*|[-=*_|:+][-=*_|:+ \t]{2,})\r?$", re.MULTILINE), ""),
+    ("]:", re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE), ""),
+    ("!!!", re.compile(r'^ *!!! +\w+(?: +"(.*)")?', re.MULTILINE), r"\1"),
+    ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
+    ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
+)
+_PICTURES: Sequence[_Rule] = (("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_WORDS}\]{_TARGET}"), ""),)
+_INLINE: Sequence[_Rule] = (
+    ("<!--", re.compile(r"<!--.*?-->", re.DOTALL), ""),
+    ("<s", re.compile(r"<(script|style)\b[^<>]*>.*?</\1>", re.DOTALL), ""),
+    # Anchors and footnotes.
+    ("{", re.compile(r"\{ ?[#:.][^{}\n]*\}(?=[ \t]*\r?$)", re.MULTILINE), ""),
+    ("^", re.compile(r"(?<!\S)\^[\w-]+(?=[ \t]*\r?$)|\[\^[\w-]+\]:?", re.MULTILINE), ""),
+    # Links and pictures keep their words.
+    ("![", re.compile(rf"!\[{_WORDS}\]{_TARGET}"), r"\1"),
+    ("](", re.compile(rf"\[{_WORDS}\]{_TARGET}"), r"\1"),
+    ("[[", re.compile(r"!?\[\[(?:[^\[\]|\n]*\||#)?([^\[\]\n]+)\]\]"), r"\1"),
+    ("][", re.compile(r"(?<!\w)!?\[([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
+    ("<", re.compile(r"<((?:https?://|mailto:|[\w.+-]+@)[^<>\s]+)>"), r"\1"),
+    ("<", re.compile(rf"</?(?:{_WITHIN_WORDS})(?:\s[^<>]*)?/?>"), ""),
+    ("<", re.compile(rf"</?(?:{_BETWEEN_WORDS})(?:\s[^<>]*)?/?>"), " "),
+    ("**", re.compile(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
+    ("__", re.compile(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
+    ("*", re.compile(r"(?<![\w*])\*(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
+    ("_", re.compile(r"(?<!\w)_(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
+    ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
+    ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
+)
+_ANY_MARK = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
+"""Each rule needs one of these. Most titles and passages have none."""
+_LITERAL = re.compile(
+    r"^[ \t>]*+(?P<fence>`{3,}+|~{3,}+)[^\n`]*\n(?P<block>(?s:.*?))^[ \t>]*+(?P=fence)[ \t\r]*$"
+    r"|\\(?P<escaped>[!-/:-@\[-`{}~])"
+    r"|(?<!`)(?P<ticks>`++)(?P<span>(?:.|(?<!`)\n(?![\r\n`])){1,1000}?)(?<!`)(?P=ticks)(?!`)"
+    r"|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)",
+    re.MULTILINE,
+)
+_HOLE = "\0"
+"""Around the number of a literal, while marks are removed."""
+_HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
+_TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
+
+
+def plain_inline(text: str) -> str:
+    """Remove marks and pictures from one line."""
+    return _plain(text, (*_PICTURES, *_INLINE))
+
+
+def plain_markdown(text: str) -> str:
+    """Remove the marks of lines and within them. Descriptions of pictures stay, since queries find them."""
+    return _plain(text, (*_BLOCKS, *_INLINE))
+
+
+def plain_prose(text: str) -> str:
+    """Remove marks, pictures and the bars of tables."""
+    return _plain(text, (*_BLOCKS, *_PICTURES, *_INLINE, ("|", _TABLE_ROW, _cells)))
+
+
+def _plain(text: str, rules: Sequence[_Rule]) -> str:
+    if _ANY_MARK.search(text) is None:
+        return text
+    literals: dict[str, str] = {}
+
+    def set_aside(found: re.Match[str]) -> str:
+        number = str(len(literals))
+        written = found["block"] or found["escaped"] or found["span"]
+        literals[number] = written or unescape(found["element"] or found["entity"] or "")
+        return f"{_HOLE}{number}{_HOLE}"
+
+    text = _LITERAL.sub(set_aside, text.replace(_HOLE, ""))
+    for mark, pattern, kept in rules:
+        if mark in text:
+            text = pattern.sub(kept, text)
+    return _HOLES.sub(lambda hole: literals.get(hole[1], ""), text.replace("\\|", "|"))
+
+
+def _cells(row: re.Match[str]) -> str:
+    return " · ".join(filter(None, map(str.strip, re.split(r"(?<!\\)\|", row[0]))))

@@ -1,0 +1,41 @@
+"""Titles and excerpts read as plain text, and their code stays."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pknd.formats.capture.excerpts import markdown_excerpt, shown_excerpt
+from pknd.formats.capture.headings import heading_of
+from pknd.formats.capture.marks import plain_inline, plain_markdown
+
+
+@pytest.mark.parametrize(
+    ("written", "read"),
+    [
+        ("`Vec<T>` in Rust", "Vec<T> in Rust"),
+        ("Vec<T> and <b>Option<String></b>", "Vec<T> and Option<String>"),
+        ("The **`__init__`** of __init__.py", "The __init__ of __init__.py"),
+        ("`*args`, `**kwargs` and `<div>`", "*args, **kwargs and <div>"),
+        (r"\*Not\* ***very*** late, Q&amp;A", "*Not* very late, Q&A"),
+        ("[`a[0](x)`](b_(c).md) and grid[1][2] {#anchor}", "a[0](x) and grid[1][2]"),
+        ("x^2", "x^2"),
+    ],
+)
+def test_titles_passages_and_excerpts_agree(written: str, read: str) -> None:
+    assert heading_of(f"# {written}\n") == plain_markdown(written).strip() == read
+    assert shown_excerpt(markdown_excerpt(written, ""), "text/markdown") == read
+
+
+def test_an_excerpt_has_the_words_of_blocks() -> None:
+    badges = "[![Build](https://example.org/b.svg)](https://example.org)\n" * 30
+    text = "# `Tides`\n> [!note] Early\n- [ ] See [the\ntable][t]\n\n[t]: t.md\n| a | [[b\\|c]] |\n|--|--|\n"
+    assert markdown_excerpt(f"{badges}{text}```\n__x__\n```", "Tides") == "Early See the table a · c __x__"
+
+
+def test_an_excerpt_of_a_released_program_is_shown_without_marks() -> None:
+    assert shown_excerpt("**See** [a](a.md) and [b](https://exa…", "text/markdown") == "See a and b"
+
+
+@given(st.text("ab *_<>[]()\\&;#|~=", min_size=1))
+def test_any_code_stays(code: str) -> None:
+    assert plain_inline(f"*the* `{code}`") == f"the {code}"
