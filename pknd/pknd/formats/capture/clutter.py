@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Set as AbstractSet
 from fnmatch import fnmatchcase
 
@@ -29,6 +30,11 @@ _FOLDERS = {
     "@Recycle": "trash",
     "@eaDir": "a cache",
     ".stversions": "old versions",
+    "#snapshot": "old versions",
+    "@Recently-Snapshot": "old versions",
+    "RECYCLER": "trash",
+    "$Recycle.Bin": "trash",
+    "Network Trash Folder": "trash",
     "lost+found": "trash",
     "System Volume Information": "system data",
 }
@@ -60,17 +66,61 @@ _BUILDS = {
 }
 """Folders that hold what a program built, where one of these files lies beside them: a folder of notes may
 have any of these names."""
-_LOGSEQ = {"bak": "old versions", ".recycle": "trash"}
+_LOGSEQ = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
 _MARKS = {"CACHEDIR.TAG": "a cache", "pyvenv.cfg": "installed packages", "conda-meta": "installed packages"}
 
-_UNFINISHED = (".crdownload", ".partial", ".part")
-_IN_THE_CLOUD = (".icloud", ".nextcloud", ".owncloud")
+_UNFINISHED = (
+    ".crdownload",
+    ".partial",
+    ".part",
+    ".download",
+    ".opdownload",
+    ".filepart",
+    ".!sync",
+    ".!qb",
+    ".!ut",
+    ".aria2",
+)
+_IN_THE_CLOUD = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
 _VIM_TEST = "4913"
 """Vim makes a file of this name to see whether it can write in a folder."""
-# Syncthing; Dropbox and Nextcloud; older ownCloud.
-_CONFLICT = re.compile(r"\.sync-conflict-\d{8}-\d{6}|\([^()]*conflicted copy[^()]*\)|_conflict-\d{8}-\d{6}")
+_BACKUP = re.compile(
+    r"(?:~|\.(?:sw[nop]|bak\d*|bkp|wbk|xlk|autosave|kate-swp)|___jb_(?:old|tmp|bak)___"
+    r"|\.[a-z]\w{0,7}\.(?:orig|rej|old|backup|asd|save(?:\.\d+)?))$|^#.*#$"
+    r"|\((?:autosaved|autorecovered|automatisch (?:gespeichert|wiederhergestellt)|autoguardado"
+    r"|(?:enregistré|récupéré|récupération) automatique(?:ment)?|recuperado autom[aá]ticamente)\)"
+)
+_TEMPORARY = re.compile(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
+_CONFLICT_MARK = re.compile(
+    r"""\.sync-conflict-\d{8}-\d{6}                         # Syncthing
+    | _conflict-(?:[^/]*-)?\d{8}-\d{6}                      # ownCloud
+    | \(sfconflict\ [^()]*\)                                # Seafile
+    | -\d{4,6}-\d{4}_\w*conflict                            # Synology Drive
+    | [(\[]conflicted(?:\ \d+)?[)\]] | \[conflict(?:\ \d+)?\]  # pCloud, Google Drive
+    | \.conflict\d*(?:\.\w+)?$ | \.\.path[12]$              # Resilio, rclone
+    | \(\#\ (?:edit\ conflict|name\ clash)\ [^()]*\)        # Proton Drive
+    | \((?:case|selective\ sync|unicode\ encoding|white\ ?space)\ conflict[\ \d]*\)  # Dropbox
+    | -safebackup-\d{4}                                     # OneDrive for Linux
+    """,
+    re.VERBOSE,
+)
+# Dropbox, Nextcloud and others add a remark in brackets, in the user's language.
+_REMARK = re.compile(r"\((?:[^()]|\([^()]*\))*\)")
+_CONFLICT_WORD = re.compile(
+    "confli[ct]|konfli[kc]|конфл[иі]кт|ristiriit|ütköz|çakış|bercanggah|bentrok|xung đột|διένεξ"
+    "|競合|コンフリクト|冲突|衝突|충돌|ขัดแย้ง|تعارض|התנגש"
+)
+_COPY_WORD = re.compile(
+    r"c[oòó]p(?:y\b|i[ae])|k[oó]p[iy]|коп[иі]|exempla|salinan|másolat|bản sao|αντίγραφ"
+    "|コピー|副本|複本|사본|สำเนา|نسخة|עותק"
+)
+_CONFLICT_TIME = re.compile(
+    r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
+)
+_MERGE_TOOL = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._]\d{3,7}\.\w+$")
+_CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
@@ -86,7 +136,7 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
     for project in _BUILDS.get(name, ()):
         if project in beside or ("*" in project and any(fnmatchcase(one, project) for one in beside)):
             return f"built files, by {project} beside it"
-    return None
+    return _CONFLICT_COPY if _is_conflict_copy(name.lower()) else None
 
 
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
@@ -96,9 +146,12 @@ def clutter_by_content(names: AbstractSet[str]) -> str | None:
 
 def clutter_file(name: str) -> str | None:
     """Say why a file is clutter."""
-    if name.startswith(("~$", ".~lock.")):
+    if _MERGE_TOOL.search(name):
+        return "a copy from a merge conflict"
+    name = name.lower()
+    if name.startswith(("~$", ".~lock.", ".#")) or name.endswith((".laccdb", ".idlk")):
         return "a lock file"
-    if name.endswith(("~", ".swp", ".swo")) or (name.startswith("#") and name.endswith("#")):
+    if _BACKUP.search(name):
         return "an editor's backup"
     if name.startswith("._"):
         return "metadata of macOS"
@@ -106,6 +159,14 @@ def clutter_file(name: str) -> str | None:
         return "an unfinished download"
     if name.endswith(_IN_THE_CLOUD):
         return "a placeholder for a file in the cloud"
-    if name.endswith(".tmp") or name == _VIM_TEST:
+    if _TEMPORARY.search(name) or name == _VIM_TEST:
         return "a temporary file"
-    return "a copy from a sync conflict" if _CONFLICT.search(name) else None
+    return _CONFLICT_COPY if _is_conflict_copy(name) else None
+
+
+def _is_conflict_copy(name: str) -> bool:
+    """Judge a name in small letters. One word is not enough: people write notes on conflicts."""
+    return _CONFLICT_MARK.search(name) is not None or any(
+        _CONFLICT_WORD.search(remark) and (_COPY_WORD.search(remark) or _CONFLICT_TIME.search(remark))
+        for remark in _REMARK.findall(unicodedata.normalize("NFKC", name)) + _REMARK.findall(name)
+    )

@@ -9,6 +9,7 @@ from pathlib import Path
 
 EXPORTS = Path("/dev/null/pkn")
 """Place of what came out of exports of other programs. No file can lie there."""
+ZIPPED_FOLDERS = (EXPORTS / "obsidian", EXPORTS / "notes")
 _PATH_BYTES = 1024
 """macOS's MAXPATHLEN, which is what F_GETPATH fills."""
 

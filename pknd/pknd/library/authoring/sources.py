@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import shown
-from pknd.library.authoring.places import EXPORTS, canonical
+from pknd.library.authoring.places import EXPORTS, ZIPPED_FOLDERS, canonical
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.source_files import (
@@ -51,7 +51,8 @@ def source_of(
     same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
     if same:
         return max(same, key=lambda one: _likeness(one.path, file.path))
-    if not file.content:
+    # Entries of exports have ids, and two of them may have one text. Only files in a zip can be renamed.
+    if not file.content or (file.path.is_relative_to(EXPORTS) and file.path.parent not in ZIPPED_FOLDERS):
         return None
     alike = [one for one in sources_with_content(db, file.content) if _has_left(one, file.path, taken)]
     named = [one for one in alike if one.path.name == file.path.name]

@@ -8,10 +8,12 @@ from pathlib import Path
 
 from pkn_protocol.control.work import Progress
 from pknd.base.threads import over
+from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.files import shown
 from pknd.storage.environment import Environment
+from pknd.transfer.importing.known_notes import settle_keys
 from pknd.transfer.importing.unfolded import Export, Unfolded
 
 _STEP_SECONDS = 0.2
@@ -40,7 +42,7 @@ class Exports:
         if self._kept is not None and self._kept.state == unfolded.state:
             unfolded.exports += self._kept.exports
             self._kept = None
-            return
+            paths = ()
         for path in paths:
             found = await asyncio.to_thread(recognise, path)
             if found is None:
@@ -57,11 +59,16 @@ class Exports:
                     work = asyncio.ensure_future(asyncio.to_thread(_some, entries, self._env.monotonic))
                     is_done = await asyncio.shield(work)
                     yield Progress(out.notes, None, shown(path))
+            except OSError as error:
+                problem = f"{shown(path)} cannot be unpacked: {error.strerror or error}"
+                raise CaptureError("unreadable", problem, "unpack it and import the folder") from error
             finally:
                 if work is not None:
                     # The thread writes into the folder until then.
                     await over(work)
                 await over(asyncio.ensure_future(asyncio.to_thread(entries.close)))
+        if unfolded.exports:
+            await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))
 
     async def close(self, unfolded: Unfolded, *, is_kept: bool) -> None:
         """Delete what was written out, or keep it for the next import of the same files."""

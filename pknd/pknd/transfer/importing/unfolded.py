@@ -30,6 +30,7 @@ from pknd.formats.capture.audience import readers_of
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.formats import Format
 from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.unread import kept_private, with_archive_private
 from pknd.formats.capture.files import capture_file, shown
 from pknd.formats.capture.stated_fields import narrowed
 from pknd.library.authoring.places import EXPORTS
@@ -90,10 +91,12 @@ class Unfolded:
         return place
 
     def capture(self, path: Path) -> Captured:
-        """Read a file. Notes of an export get their folders as a nested tag."""
-        captured, found = capture_file(path), self._within(path)
+        """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
+        captured, found = with_archive_private(capture_file(path), path), self._within(path)
         if found is None:
             return captured
+        if found[1] in found[0].out.unread and captured.audience is None:
+            captured = kept_private(captured, "a data file in an archive of notes")
         if captured.path is not None:
             captured = replace(captured, is_copied=True)
         if captured.media_type != _NOTE:

@@ -46,11 +46,7 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: Unfolding) -> Generator[
             held_back=one.held_back,
         )
         found[url] = note if url not in found else _merged(found[url], note)
-    if others:
-        out.remarks.append(
-            f"{others} {'entry is' if others == 1 else 'entries are'} left out: no web address (scripts, or"
-            " pages of the browser itself)"
-        )
+    out.left_out(others, "no web address (scripts, or pages of the browser itself)")
     telling = [note for url, note in found.items() if note.held_back is None and private_reason(url)]
     for note in telling:
         note.held_back = ("private", "true")

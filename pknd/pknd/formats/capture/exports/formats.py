@@ -7,23 +7,32 @@ from __future__ import annotations
 
 import re
 import tarfile
-import zipfile
 from collections.abc import Callable, Generator
 from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.bookmark_tables import table_layout, unfold_table
 from pknd.formats.capture.exports.evernote import unfold_evernote
 from pknd.formats.capture.exports.joplin import unfold_joplin
+from pknd.formats.capture.exports.keep import keep_folder, unfold_keep
 from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
 from pknd.formats.capture.exports.notion import is_notion, unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
-from pknd.formats.capture.exports.pocket import separator_of, unfold_pocket
+from pknd.formats.capture.exports.simplenote import simplenote_entry, unfold_simplenote
+from pknd.formats.capture.exports.textbundles import is_textbundles, unfold_textbundles
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.vault import is_notes, is_vault, unfold_vault
-from pknd.formats.capture.exports.zips import open_zip
+from pknd.formats.capture.exports.zips import (
+    HEAD_BYTES,
+    ZIP_MARK,
+    head_of,
+    is_document,
+    is_encrypted,
+    open_zip,
+    visible_files,
+)
 
-_HEAD_BYTES = 16 * 1024
 _TEXT_BYTES = 16 * 1024 * 1024
 _XML = (
     r"\s*(?:<\?xml[^>]{0,200}>\s*)?(?:<!--.{0,500}?-->\s*)?"
@@ -33,21 +42,27 @@ _XML = (
 
 @value_class
 class Format:
-    """Kind of export. `place` names its program in the keys of entries, and `entry` is an entry in words."""
+    """Kind of export. `place` names its program in the keys of entries, and `entry` is an entry in words.
+
+    Without `has_ids`, different notes of two exports may have one key.
+    """
 
     name: str
     place: str
     entry: str
     unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
+    has_ids: bool = True
 
 
-EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote)
+EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote, has_ids=False)
 JOPLIN = Format("Joplin export", "joplin", "note", unfold_joplin)
 NOTION = Format("Notion export", "notion", "page", unfold_notion)
 OBSIDIAN = Format("Obsidian vault", "obsidian", "note", unfold_vault)
 NOTES = Format("Archive of notes", "notes", "note", unfold_vault)
 PINBOARD = Format("Pinboard export", "pinboard", "bookmark", unfold_pinboard)
-POCKET = Format("Pocket export", "pocket", "bookmark", unfold_pocket)
+KEEP = Format("Google Keep export", "keep", "note", unfold_keep, has_ids=False)
+SIMPLENOTE = Format("Simplenote export", "simplenote", "note", unfold_simplenote)
+TEXTBUNDLES = Format("Archive of TextBundles", "textbundle", "note", unfold_textbundles)
 
 
 def _html(name: str, place: str) -> Format:
@@ -82,30 +97,43 @@ _OF_SERVICES = (
 
 def recognise(path: Path) -> Format | None:
     """Tell which program a file was exported from; None for an ordinary file. Blocking."""
-    try:
-        with path.open("rb") as file:
-            head = file.read(_HEAD_BYTES)
-    except OSError:
-        return None
-    if head.startswith(b"PK\x03\x04"):
+    head = read_head(path)
+    if head.startswith(ZIP_MARK):
         return _in_zip(path)
     if head[257:262] == b"ustar" and re.match(rb"(?:\./)?[0-9a-f]{32}\.md\0|resources/", head[:100]):
         return JOPLIN if _is_joplin(path) else None
-    text = head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
+    return format_of_text(head_text(head))
+
+
+def read_head(path: Path) -> bytes:
+    """Read the beginning of a regular file. The import reports files that cannot be read."""
+    try:
+        if not path.is_file():
+            return b""
+        with path.open("rb") as file:
+            return file.read(HEAD_BYTES)
+    except OSError:
+        return b""
+
+
+def head_text(head: bytes) -> str:
+    return head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
+
+
+def format_of_text(text: str) -> Format | None:
+    """Tell the program by the beginning of a text."""
     if _NETSCAPE.match(text):
         return next((known for mark, known in _OF_SERVICES if mark.search(text)), _BROWSER)
-    if separator_of(text) is not None:
-        return POCKET
-    return next((known for mark, known in _TEXTS if mark.match(text)), None)
+    return _table(text) or next((known for mark, known in _TEXTS if mark.match(text)), None)
 
 
 def is_feed_list(path: Path) -> bool:
     """Tell whether a file is a list of feeds (OPML); an outline without feeds is none. Blocking."""
     try:
         with path.open("rb") as file:
-            head = file.read(_HEAD_BYTES)
-            is_outline = _OPML.match(head.decode("utf-8-sig", "ignore")) is not None
-            return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).lower()
+            head = file.read(HEAD_BYTES)
+            is_outline = _OPML.match(head_text(head)) is not None
+            return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).replace(b"\0", b"").lower()
     except OSError:
         return False
 
@@ -127,19 +155,28 @@ def _in_zip(path: Path) -> Format | None:
     try:
         with open_zip(path, path.name, checked=False) as archive:
             names = archive.namelist()
+            if is_encrypted(archive) or is_document(path):
+                return None
             if is_notion(names):
                 return NOTION
             if is_vault(names):
                 return OBSIDIAN
-            tables = [name for name in names if name.lower().endswith(".csv")]
-            if tables and _is_pocket(archive, tables[0]):
-                return POCKET
-            return NOTES if is_notes(names) else None
-    except (CaptureError, RuntimeError):
+            if is_textbundles(names):
+                return TEXTBUNDLES
+            if keep_folder(archive) is not None:
+                return KEEP
+            if simplenote_entry(archive) is not None:
+                return SIMPLENOTE
+            if is_notes(names):
+                return NOTES
+            tables = [one for one in visible_files(archive) if one.filename.lower().endswith(".csv")]
+            return _table(head_of(archive, tables[0])) if tables else None
+    except (CaptureError, OSError):
         return None
 
 
-def _is_pocket(archive: zipfile.ZipFile, table: str) -> bool:
-    with archive.open(table) as file:
-        first = file.readline(_HEAD_BYTES).decode("utf-8-sig", "ignore")
-    return separator_of(first) is not None
+def _table(text: str) -> Format | None:
+    layout = table_layout(text)
+    return (
+        None if layout is None else Format(f"{layout[0]} export", layout[0].lower(), "bookmark", unfold_table)
+    )

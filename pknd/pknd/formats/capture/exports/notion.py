@@ -10,7 +10,9 @@ from collections.abc import Generator
 from contextlib import ExitStack
 from pathlib import Path, PurePosixPath
 from posixpath import dirname, join, normpath
+from unicodedata import normalize
 from urllib.parse import unquote
+from zipfile import ZipInfo
 
 from pknd.formats.capture.exports.html_markdown import (
     Element,
@@ -19,70 +21,67 @@ from pknd.formats.capture.exports.html_markdown import (
     parsed_html,
 )
 from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
-from pknd.formats.capture.exports.zips import copy_entry, is_file, open_zip, read_entry
+from pknd.formats.capture.exports.zips import copy_entry, is_visible, open_zip, read_entry, visible_files
 
 _ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
-_EXPORT = re.compile(r"Export-[0-9a-f-]{36}|Private & Shared", re.IGNORECASE)
+_EXPORT = re.compile(
+    r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
+)
 _LINK = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
-_PAGE = re.compile(r"https?://(?:www\.)?notion\.so/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
+_PAGE = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
+_PAGE_FILE = re.compile(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$")
 _PAGES = (".md", ".html")
-_TEXT_BYTES = 64 * 1024 * 1024
+_PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
 
 
 def is_notion(names: list[str]) -> bool:
     """Whether a zip with these entries is an export of Notion."""
-    files = [name for name in names if not name.endswith("/")]
-    if files and all(re.search(r"ExportBlock-[^/]+\.zip$", name) for name in files):
+    files = [name for name in names if is_visible(name) and not name.endswith("/")]
+    if files and all(_PART.search(name) for name in files):
         return True
-    return any(_ID.search(name) and name.lower().endswith((*_PAGES, ".csv")) for name in files)
+    return any(_PAGE_FILE.search(name) for name in files)
 
 
 def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write out pages, tables and attachments; yields how many pages there are so far."""
     with ExitStack() as opened:
         archives = [opened.enter_context(open_zip(path, out.name))]
-        for number, entry in enumerate(archives[0].infolist()):
-            if entry.filename.lower().endswith(".zip") and "ExportBlock-" in entry.filename:
+        for number, entry in enumerate(visible_files(archives[0])):
+            if _PART.search(entry.filename):
                 inner = out.folder / f".part-{number}"
                 opened.callback(inner.unlink, missing_ok=True)
                 with inner.open("xb") as file:
                     copy_entry(archives[0], entry, file, out)
                 archives.append(opened.enter_context(open_zip(inner, entry.filename)))
-        entries = [
-            (archive, entry)
+        entries = {
+            entry.filename: (archive, entry)
             for archive in archives
-            for entry in archive.infolist()
-            if is_file(entry) and _is_wanted(entry.filename)
-        ]
-        names = {entry.filename for _, entry in entries}
-        paths: dict[str, str] = {}
-        for _, entry in entries:
-            # A database has one table as it was shown, and one with all rows.
-            if f"{entry.filename.removesuffix('.csv')}_all.csv" not in names:
-                paths[entry.filename] = _place(entry.filename, out)
+            for entry in visible_files(archive)
+            if _is_wanted(entry.filename)
+        }
+        # A database has one table as it was shown, and one with all rows. Links name the first.
+        views = {
+            name: whole for name in entries if (whole := f"{name.removesuffix('.csv')}_all.csv") in entries
+        }
+        paths = {name: _place(name, out) for name in entries if name not in views}
+        paths |= {name: paths[whole] for name, whole in views.items() if whole in paths}
         pages = {found[1]: path for name, path in paths.items() if (found := _ID.search(name))}
-        for archive, entry in entries:
-            name = entry.filename
-            if name not in paths:
+        for name, (archive, entry) in entries.items():
+            if name in views:
                 continue
             if name.lower().endswith(_PAGES):
-                text = read_entry(archive, entry, out.name, most_bytes=_TEXT_BYTES).decode("utf-8", "replace")
+                text = read_entry(archive, entry, out.name).decode("utf-8", "replace")
                 text = _page_in_html(text) if name.lower().endswith(".html") else text
-                out.write(paths[name], _key(name), _relinked(text, name, paths, pages).encode())
+                out.write(paths[name], _key(entry), _relinked(text, name, paths, pages).encode())
                 out.notes += 1
                 yield out.notes
             else:
-                with out.create(paths[name], _key(name)) as file:
+                with out.create(paths[name], _key(entry)) as file:
                     copy_entry(archive, entry, file, out)
 
 
 def _is_wanted(name: str) -> bool:
-    parts = PurePosixPath(name).parts
-    return (
-        not any(part.startswith((".", "__MACOSX")) for part in parts)
-        and parts[-1] != "index.html"
-        and not parts[-1].startswith("ExportBlock-")
-    )
+    return PurePosixPath(name).name != "index.html" and not _PART.search(name)
 
 
 def _place(name: str, out: Unfolding) -> str:
@@ -93,9 +92,13 @@ def _place(name: str, out: Unfolding) -> str:
     return out.place(plain, file.stem or "Untitled", suffix)
 
 
-def _key(name: str) -> str:
-    found = _ID.search(name)
-    return key_of(name) if found is None else found[1]
+def _key(entry: ZipInfo) -> str:
+    if found := _ID.search(entry.filename):
+        return found[1]
+    if entry.filename.lower().endswith(_PAGES) or re.search("[0-9a-f]{32}/", entry.filename):
+        return key_of(entry.orig_filename)
+    # Without the id of a page in its path, another export has another image.png in the same place.
+    return key_of(entry.orig_filename, str(entry.CRC))
 
 
 def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]) -> str:
@@ -108,8 +111,11 @@ def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]
         elif "://" in target:
             return link[0]
         else:
-            plain = unquote(target.partition("#")[0])
+            plain = normalize("NFC", unquote(target.partition("#")[0]))
             found = paths.get(normpath(join(dirname(name), plain)))
+            if found is None and (page := _ID.search(plain)) is not None:
+                # The page lies in another part, or Notion has shortened its name.
+                found = pages.get(page[1])
         return link[0] if found is None else f"]({href(found, paths[name])})"
 
     return _LINK.sub(replaced, text)

@@ -16,7 +16,10 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from pkn_protocol.control.work import FailedFile
-from pknd.formats.capture.captured import CaptureError
+from pkn_protocol.values import value_class
+from pknd.formats.capture.audience import readers_of
+from pknd.formats.capture.captured import CaptureError, first_line
+from pknd.formats.capture.front_matter import read_front_matter
 
 MOST_ENTRIES = 1_000_000
 """Of one export; a folder may have as many files."""
@@ -26,6 +29,7 @@ _ROOM_STEP = 64 * 1024 * 1024
 """After so many bytes the room on the volume is checked again."""
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
+_TITLE_CHARS, _BEGINNING_CHARS = 80, 500
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -46,12 +50,23 @@ class Note:
     held_back: tuple[str, str] | None = None
 
 
+@value_class
+class NoteFacts:
+    """Facts by which a note without an id is recognised in a later export."""
+
+    path: str
+    title: str
+    created: int | None
+    beginning: str
+
+
 @dataclass(slots=True)
 class Unfolding:
     """Writer of one export's entries below `folder`.
 
     `keys` has the key of each file by its path in the folder. `check_room` raises DomainError if the volume
     has no room for so many bytes. `problems` are entries that could not be read; `remarks` are for the user.
+    `unread` are the paths of data files that may repeat private notes.
     """
 
     folder: Path
@@ -61,6 +76,8 @@ class Unfolding:
     problems: list[FailedFile] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
     notes: int = 0
+    written: list[NoteFacts] = field(default_factory=list)
+    unread: set[str] = field(default_factory=set)
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP
 
@@ -81,6 +98,12 @@ class Unfolding:
 
     def write_note(self, path: str, key: str, note: Note) -> None:
         """Write a note to a path that `place` gave."""
+        if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
+            # The note's own front matter becomes text behind ours, but its word on readers counts.
+            stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
+            if stated not in (None, "public"):
+                note.held_back = ("private", "true")
+        self.written.append(NoteFacts(path, note.title, note.created, note.body[:_BEGINNING_CHARS]))
         self.write(path, key, note_text(note).encode("utf-8", "replace"))
         self.notes += 1
 
@@ -122,6 +145,17 @@ class Unfolding:
         """Note an entry that cannot be read; the others are imported."""
         self.problems.append(FailedFile(f"{self.name}/{entry}", problem))
 
+    def left_out(self, count: int, reason: str) -> None:
+        """Tell the user of entries that are not imported on purpose."""
+        if count:
+            self.remarks.append(f"{count} {'entry is' if count == 1 else 'entries are'} left out: {reason}")
+
+
+def title_in(text: str) -> str:
+    """Make a title of the first line of a note that has none."""
+    line = first_line(text, strip="#") or "Untitled"
+    return line if len(line) <= _TITLE_CHARS else f"{line[: _TITLE_CHARS - 1]}…"
+
 
 def note_text(note: Note) -> str:
     """Write a note in Markdown with front matter."""
@@ -138,6 +172,8 @@ def note_text(note: Note) -> str:
         fields.append(f"aliases: [{', '.join(map(_quoted, note.aliases))}]")
     if note.held_back is not None:
         fields.append(f"{note.held_back[0]}: {_quoted(note.held_back[1])}")
+    if not fields:
+        return note.body
     return "\n".join(("---", *fields, "---", note.body.strip("\n"), ""))
 
 

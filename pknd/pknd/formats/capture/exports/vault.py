@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import re
+import zipfile
 from collections.abc import Generator, Sequence
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, note_suffixes
-from pknd.formats.capture.exports.unfolding import Unfolding, key_of
-from pknd.formats.capture.exports.zips import copy_entry, is_file, open_zip
+from pknd.formats.capture.exports.unfolding import Unfolding, file_name, key_of
+from pknd.formats.capture.exports.zips import (
+    copy_entry,
+    is_file,
+    is_visible,
+    open_zip,
+    read_entry,
+    visible_files,
+)
 
 _NOTES = note_suffixes("markdown", "org")
 _BESIDE_NOTES = frozenset(
@@ -20,6 +28,8 @@ _BESIDE_NOTES = frozenset(
         *UNREAD_SUFFIXES,
     }
 )
+_DATA = (".json", ".xml", ".yml", ".yaml", ".toml", ".edn", ".ini", ".db", ".sqlite")
+_IGNORE_FILES = (".gitignore", ".pknignore")
 _COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
@@ -29,30 +39,40 @@ def is_vault(names: Sequence[str]) -> bool:
 
 
 def is_notes(names: Sequence[str]) -> bool:
-    """Whether a zip with these entries has notes and what goes with them, and no program or data."""
-    seen = [PurePosixPath(name) for name in names if _is_seen(name) and not name.endswith("/")]
-    return any(name.suffix.lower() in _NOTES for name in seen) and all(
-        name.suffix.lower() in _BESIDE_NOTES for name in seen
-    )
+    """Tell whether a zip with these entries has notes, and not a program or data with a README."""
+    files = [PurePosixPath(name.lower()) for name in names if is_visible(name) and not name.endswith("/")]
+    notes = [one for one in files if one.suffix in _NOTES]
+    others = sum(one.suffix not in _BESIDE_NOTES for one in files)
+    return bool(notes) and sum(one.stem != "readme" for one in notes) >= others
 
 
 def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write out the files of an archive as they are; yields how many notes there are so far."""
     with open_zip(path, out.name) as archive:
-        entries = [one for one in archive.infolist() if is_file(one) and _is_seen(one.filename)]
+        entries, is_known = visible_files(archive), is_vault(archive.namelist())
         tops = {one.filename.partition("/")[0] for one in entries}
         is_wrapped = len(tops) == 1 and all("/" in one.filename for one in entries)
-        vault = tops.pop() if is_wrapped else _COPIES.sub("", path.stem)
         for entry in entries:
-            name = entry.filename.partition("/")[2] if is_wrapped else entry.filename
-            *folders, last = PurePosixPath(name).parts
+            *folders, last = PurePosixPath(entry.filename).parts[is_wrapped:]
             place = out.place(folders, PurePosixPath(last).stem, PurePosixPath(last).suffix)
-            with out.create(place, key_of(vault, name)) as file:
+            # The name as it is stored, so that a key does not depend on how names are decoded.
+            stored = entry.orig_filename
+            key = key_of(*stored.split("/", 1)) if is_wrapped else key_of(_COPIES.sub("", path.stem), stored)
+            with out.create(place, key) as file:
                 copy_entry(archive, entry, file, out)
-            if name.lower().endswith(_NOTES):
+            if last.lower().endswith(_NOTES):
                 out.notes += 1
                 yield out.notes
+            elif not is_known and last.lower().endswith(_DATA):
+                out.unread.add(place)
+        _write_ignore_files(archive, out, is_wrapped=is_wrapped)
 
 
-def _is_seen(name: str) -> bool:
-    return not any(part.startswith((".", "__MACOSX")) for part in PurePosixPath(name).parts)
+def _write_ignore_files(archive: zipfile.ZipFile, out: Unfolding, *, is_wrapped: bool) -> None:
+    """Let the import leave out the same files as in the folder that was packed."""
+    for entry in archive.infolist():
+        folder, _, name = entry.filename.rpartition("/")
+        if name in _IGNORE_FILES and is_file(entry) and is_visible(folder):
+            place = "/".join((*filter(None, map(file_name, folder.split("/")[is_wrapped:])), name))
+            if place not in out.keys:
+                out.write(place, key_of(place), read_entry(archive, entry, out.name))

@@ -1,0 +1,89 @@
+"""Bookmarks in tables (CSV), alone or in a zip: Pocket, Instapaper, Raindrop and Readwise Reader."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+import zipfile
+from collections.abc import Generator, Iterator, Mapping
+from pathlib import Path
+
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
+from pknd.formats.capture.exports.netscape import MOST_BYTES, read_text
+from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.zips import open_zip, read_entry, visible_files
+
+_COLUMNS = {
+    "Pocket": {"title", "url", "time_added", "status"},
+    "Instapaper": {"title", "url", "selection", "folder"},
+    "Raindrop": {"title", "url", "excerpt", "cover", "created"},
+    "Readwise": {"title", "url", "document tags", "saved date"},
+}
+"""Columns that tell a program's table from one that a person made."""
+_UNREAD = frozenset({"unread", "new", "later"})
+_BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
+
+
+def table_layout(text: str) -> tuple[str, str] | None:
+    """Find the program of a table, and the separator, which a spreadsheet may have changed."""
+    head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
+    for separator in ",;\t":
+        names = {name.strip(' "') for name in head.split(separator)}
+        for program, columns in _COLUMNS.items():
+            if names >= columns:
+                return program, separator
+    return None
+
+
+def unfold_table(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out the bookmarks of an export; yields how many there are so far."""
+    try:
+        yield from write_bookmarks(_bookmarks(path, out), out)
+    except csv.Error as error:
+        raise CaptureError("damaged", f"{out.name} is damaged: {error}", "export it again") from None
+
+
+def _bookmarks(path: Path, out: Unfolding) -> Iterator[Bookmark]:
+    if not zipfile.is_zipfile(path):
+        yield from _in_table(read_text(path, out.name))
+        return
+    with open_zip(path, out.name) as archive:
+        for entry in visible_files(archive):
+            if entry.filename.lower().endswith(".csv"):
+                data = read_entry(archive, entry, out.name, most_bytes=MOST_BYTES)
+                yield from _in_table(data.decode("utf-8-sig", "replace"))
+
+
+def _in_table(text: str) -> Iterator[Bookmark]:
+    program, separator = table_layout(text) or ("", ",")
+    rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
+    names = [name.strip().lower() for name in next(rows, ())]
+    for cells in rows:
+        row = dict(zip(names, map(str.strip, cells), strict=False))
+        if not any(row.values()):
+            continue
+        added = _cell(row, "time_added", "timestamp", "created", "saved date")
+        yield Bookmark(
+            _cell(row, "url"),
+            _cell(row, "title"),
+            "\n\n".join(filter(None, map(row.get, ("note", "selection", "excerpt", "highlights")))),
+            int(added) if re.fullmatch(r"[0-9]{1,20}", added) else moment_of(added),
+            _tags(row, "|" if program == "Pocket" else ","),
+        )
+
+
+def _tags(row: Mapping[str, str], separator: str) -> list[str]:
+    # Some write a list as JSON or Python does.
+    listed = _cell(row, "tags", "document tags").split(separator)
+    tags = [tag for one in listed if (tag := one.strip(" []\"'"))]
+    folder = _cell(row, "status", "folder", "location")
+    if folder.lower() not in _BUILT_IN_FOLDERS:
+        tags.append(TO_READ if folder.lower() in _UNREAD else folder.replace(" / ", "/"))
+    return tags
+
+
+def _cell(row: Mapping[str, str], *names: str) -> str:
+    return next(filter(None, map(row.get, names)), "")

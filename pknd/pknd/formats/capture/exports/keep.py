@@ -1,0 +1,99 @@
+"""Google Keep's notes in a zip of Takeout: a JSON file for each, with the attachments beside it.
+
+The name of the folder depends on the user's language, so a note is recognised by its fields.
+"""
+
+from __future__ import annotations
+
+import re
+import zipfile
+from collections.abc import Generator
+from pathlib import Path
+from posixpath import basename, dirname, splitext
+
+from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
+from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.zips import copy_entry, head_of, open_zip, visible_files
+
+KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
+_FILES_TRIED = 3
+"""Of each folder. Google Photos has a JSON file for every picture."""
+
+
+def keep_folder(archive: zipfile.ZipFile) -> str | None:
+    """Find the folder with the notes."""
+    tried: dict[str, int] = {}
+    for entry in visible_files(archive):
+        if entry.filename.endswith(".json") and entry.filename.count("/") <= 3:
+            folder = dirname(entry.filename)
+            tried[folder] = tried.get(folder, 0) + 1
+            if tried[folder] <= _FILES_TRIED and KEEP_NOTE.match(head_of(archive, entry)):
+                return folder
+    return None
+
+
+def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out notes and attachments; yields how many notes there are so far."""
+    with open_zip(path, out.name) as archive:
+        folder, files = keep_folder(archive), visible_files(archive)
+        entries = [one for one in files if dirname(one.filename) == folder]
+        attachments = _Attachments(archive, entries, out)
+        trashed = 0
+        for entry in entries:
+            if not entry.filename.endswith(".json") or not (fields := read_fields(archive, entry, out)):
+                continue
+            if fields.get("isTrashed"):
+                trashed += 1
+                continue
+            note = _note(fields)
+            links = [attachments.link(one) for one in list_in(fields, "attachments")]
+            note.body = "\n\n".join(filter(None, (note.body, *links)))
+            key = key_of(str(note.created), basename(entry.filename))
+            out.write_note(out.place((), note.title, ".md"), key, note)
+            yield out.notes
+        out.left_out(trashed, "in the trash")
+        others = [one for one in files if dirname(one.filename) not in (folder, dirname(folder or ""))]
+        out.left_out(len(others), "not from Google Keep")
+
+
+def _note(fields: Fields) -> Note:
+    # Keep shows each line as a line.
+    text = re.sub(r"(?<=\S) *\n(?=.)", "  \n", text_in(fields, "textContent"))
+    tasks = list_in(fields, "listContent")
+    boxes = (f"- [{'x' if fields_in(one).get('isChecked') else ' '}] {text_in(one, 'text')}" for one in tasks)
+    urls = (text_in(one, "url") for one in list_in(fields, "annotations"))
+    microseconds = fields.get("createdTimestampUsec") or fields.get("userEditedTimestampUsec")
+    return Note(
+        text_in(fields, "title").strip() or title_in(text or text_in(next(iter(tasks), None), "text")),
+        "\n\n".join(filter(None, (text, "\n".join(boxes), *(f"<{url}>" for url in urls if url not in text)))),
+        microseconds // 1000 if isinstance(microseconds, int) and microseconds > 0 else None,
+        [name for one in list_in(fields, "labels") if (name := text_in(one, "name"))],
+    )
+
+
+class _Attachments:
+    """Files beside the notes. Only those that a note shows are written out."""
+
+    def __init__(self, archive: zipfile.ZipFile, entries: list[zipfile.ZipInfo], out: Unfolding) -> None:
+        self._archive, self._out = archive, out
+        files = {
+            basename(one.filename): one for one in entries if not one.filename.endswith((".json", ".html"))
+        }
+        # A note may say .jpeg where the file is called .jpg.
+        self._entries = {splitext(name)[0]: one for name, one in files.items()} | files
+        self._paths: dict[str, str] = {}
+
+    def link(self, fields: object) -> str:
+        """Write out an attachment once, and return the link to it."""
+        stated = text_in(fields, "filePath")
+        entry = self._entries.get(stated) or self._entries.get(splitext(stated)[0])
+        if entry is None:
+            self._out.failed(stated, "this attachment is missing from the export")
+            return "*(missing attachment)*"
+        name = basename(entry.filename)
+        if name not in self._paths:
+            self._paths[name] = self._out.place(("attachments",), name)
+            with self._out.create(self._paths[name], key_of(name, str(entry.CRC))) as file:
+                copy_entry(self._archive, entry, file, self._out)
+        target = href(self._paths[name], "")
+        return f"![]({target})" if text_in(fields, "mimetype").startswith("image/") else f"[{name}]({target})"

@@ -1,0 +1,41 @@
+"""Simplenote's exports: a zip with all notes in one JSON file."""
+
+from __future__ import annotations
+
+import re
+import zipfile
+from collections.abc import Generator
+from pathlib import Path
+
+from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
+from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.zips import head_of, open_zip, visible_files
+
+_LINK = re.compile(r"simplenote://note/([\w-]+)")
+
+
+def simplenote_entry(archive: zipfile.ZipFile) -> zipfile.ZipInfo | None:
+    """Find the file with the notes."""
+    named = (one for one in visible_files(archive) if one.filename.endswith("source/notes.json"))
+    return next((one for one in named if '"activeNotes"' in head_of(archive, one)), None)
+
+
+def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out the notes; yields how many there are so far."""
+    with open_zip(path, out.name) as archive:
+        entry = simplenote_entry(archive)
+        fields = None if entry is None else read_fields(archive, entry, out)
+    notes = {text_in(one, "id") or text_in(one, "content"): one for one in list_in(fields, "activeNotes")}
+    paths = {name: out.place((), title_in(text_in(one, "content")), ".md") for name, one in notes.items()}
+    for name, one in notes.items():
+        text = text_in(one, "content").replace("\r\n", "\n")
+        note = Note(
+            title_in(text),
+            _LINK.sub(lambda link: href(paths[link[1]], "") if link[1] in paths else link[0], text),
+            moment_of(text_in(one, "creationDate")),
+            [tag for tag in list_in(one, "tags") if isinstance(tag, str)],
+        )
+        out.write_note(paths[name], key_of(name), note)
+        yield out.notes
+    out.left_out(len(list_in(fields, "trashedNotes")), "in the trash")

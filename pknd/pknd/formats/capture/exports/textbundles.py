@@ -1,0 +1,73 @@
+"""TextBundles in a zip, as Bear and Ulysses write them: a folder for each note, with text and assets."""
+
+from __future__ import annotations
+
+import re
+import zipfile
+from collections import defaultdict
+from collections.abc import Generator, Mapping, Sequence
+from pathlib import Path, PurePosixPath
+
+from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
+from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
+from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
+
+_BUNDLE = ".textbundle/"
+_ASSETS = "assets/"
+_TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
+
+
+def is_textbundles(names: Sequence[str]) -> bool:
+    """Tell whether a zip with these entries has notes as TextBundles."""
+    return any(f"{_BUNDLE}text." in name for name in names)
+
+
+def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write out notes and attachments; yields how many notes there are so far."""
+    with open_zip(path, out.name) as archive:
+        bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
+        trashed = others = 0
+        for entry in visible_files(archive):
+            name, _, within = entry.filename.partition(_BUNDLE)
+            if within:
+                bundles[name][within] = entry
+            elif not name.endswith(".json"):
+                others += 1
+        for name, files in bundles.items():
+            fields = read_fields(archive, files["info.json"], out) if "info.json" in files else {}
+            bear = fields_in(fields_in(fields).get("net.shinyfrog.bear"))
+            if bear.get("trashed"):
+                trashed += 1
+            elif bear.get("encrypted"):
+                out.failed(name, "it is encrypted; remove its password in Bear and export again")
+            elif fields is not None:
+                _write_bundle(archive, name, files, bear, out)
+                yield out.notes
+        out.left_out(trashed, "in the trash")
+        out.left_out(others, "not in a TextBundle")
+
+
+def _write_bundle(
+    archive: zipfile.ZipFile, name: str, files: Mapping[str, zipfile.ZipInfo], bear: Fields, out: Unfolding
+) -> None:
+    source = next((entry for within, entry in files.items() if within.startswith("text.")), None)
+    if source is None:
+        out.failed(name, "it has no text")
+        return
+    *folders, title = [part for part in name.split("/") if not part.endswith(".bear2bk")] or [""]
+    key = key_of(text_in(bear, "uniqueIdentifier") or name)
+    path = out.place(folders, title, ".md")
+    text = read_entry(archive, source, out.name).decode("utf-8-sig", "replace")
+    for within, entry in files.items():
+        if within.startswith(_ASSETS):
+            *inner, last = PurePosixPath(within).parts[1:]
+            with out.create(out.place((*folders, key, *inner), last), key_of(key, within)) as file:
+                copy_entry(archive, entry, file, out)
+    note = Note(
+        "",
+        _TO_ASSET.sub(lambda link: f"{link[1]}{key}/", text),
+        moment_of(text_in(bear, "creationDate")),
+        held_back=("private", "true") if bear.get("locked") else None,
+    )
+    out.write_note(path, key, note)
