@@ -84,6 +84,9 @@ class _Tools:
         item = self._client.get(path_of("items", note), [("fetch", fetch)])
         if not self._may_see(item):
             raise Failure("no-such-item", f"no item matches {note!r}")
+        # A daemon from before an update has neither the key nor the parameter.
+        if "hidden_comments" in item and not self._allowed.private:
+            item = self._client.get(path_of("items", note), [("fetch", "0"), ("hidden", "0")])
         text = item.get("text") or ""
         return {
             **_summary(item),

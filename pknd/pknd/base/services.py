@@ -150,14 +150,17 @@ class ItemsService(Protocol):
 
     async def bookmarks(self, wanted: BookmarkFilter) -> Bookmarks: ...
 
-    async def show(self, ref: str, *, fetch: bool, timeout_s: float) -> ItemDetail:
-        """One item with its text, which is fetched from peers within `timeout_s` if need be and allowed."""
+    async def show(self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False) -> ItemDetail:
+        """One item with its text, which is fetched from peers within `timeout_s` if need be and allowed.
+
+        `hidden`, here and in `payload`: with the user's hidden comments, so for the user alone.
+        """
 
     async def small_picture(self, ref: str) -> bytes | None:
         """A small JPEG of a picture, or of the cover of a recording; None where there is none here."""
 
     async def payload(
-        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None
+        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, hidden: bool = False
     ) -> PayloadContent:
         """The item's content, or those bytes of it; `timeout_s` bounds the wait for the first one."""
 

@@ -250,6 +250,7 @@ class ItemDetail:
     page_text: str | None = None
     from_feed: bool = False
     enclosures: int = 0
+    hidden_comments: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from aiohttp import web
 
 from pkn_protocol.control.bookmarks import MOST_BOOKMARKS, BookmarkFilter
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest
@@ -18,6 +20,7 @@ from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.control.replies import Streams, reply
 from pknd.faces.control.requests import TEXT_BODY_BYTES, Parameters, check_path, read_shape, reference
 from pknd.faces.control.work import work_events
+from pknd.formats.capture.comments import without_comments
 
 MOST_LISTED = 1_000
 MOST_TAGS = 10_000
@@ -51,9 +54,13 @@ def routes(items: ItemsService, acts: Acts, streams: Streams) -> list[web.RouteD
     async def show(request: web.Request) -> web.StreamResponse:
         parameters = Parameters(request)
         fetch = parameters.flag("fetch", default=True)
+        hidden = parameters.flag("hidden", default=True)
         wait = parameters.number("timeout_ms", least=1, most=MOST_WAIT_MS) or DEFAULT_SHOW_MS
         parameters.done()
-        return reply(await items.show(reference(request, "item"), fetch=fetch, timeout_s=wait / 1000))
+        detail = await items.show(
+            reference(request, "item"), fetch=fetch, timeout_s=wait / 1000, hidden=hidden
+        )
+        return reply(detail if hidden else _without_hidden(detail))
 
     async def payload(request: web.Request) -> web.StreamResponse:
         parameters = Parameters(request)
@@ -61,7 +68,7 @@ def routes(items: ItemsService, acts: Acts, streams: Streams) -> list[web.RouteD
         parameters.done()
         first, last = byte_range(request)
         item = reference(request, "item")
-        content = await items.payload(item, timeout_s=wait / 1000, first=first, last=last)
+        content = await items.payload(item, timeout_s=wait / 1000, first=first, last=last, hidden=True)
         return await send_content(request, content)
 
     async def fetch(request: web.Request) -> web.StreamResponse:
@@ -110,6 +117,11 @@ def routes(items: ItemsService, acts: Acts, streams: Streams) -> list[web.RouteD
         web.get("/v1/bookmarks", bookmarks),
         web.get("/v1/tags", tags),
     ]
+
+
+def _without_hidden(detail: ItemDetail) -> ItemDetail:
+    comments = tuple(replace(one, text=without_comments(one.text)) for one in detail.comments)
+    return replace(detail, comments=comments, hidden_comments=())
 
 
 def _check_source(wanted: PublishRequest) -> None:

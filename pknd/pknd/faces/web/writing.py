@@ -22,6 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.words import listed
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.formats.html.texts import cleaned
 from pknd.library.items.links import Links
@@ -107,14 +108,20 @@ def _check_same_readers(text: str, chosen: str) -> None:
 async def _upload(
     face: Face, fields: MultiMapping[Any], audience: str, done: list[tuple[str, Published]]
 ) -> None:
-    """Publish the files of a form for those who can read the note; each joins `done` with its name."""
+    """Publish the files of a form for those who can read the note; each joins `done` with its name.
+
+    A file that only a hidden comment names stays private.
+    """
+    text = field(fields, "text")
+    shared = await asyncio.to_thread(without_comments, text)
     for file in fields.getall("files", []):
         if not isinstance(file, web.FileField) or not file.filename:
             continue
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             path = Path(folder) / _short(PurePath(file.filename.replace("\\", "/")).name or "file")
             await asyncio.to_thread(_save, file.file, path)
-            wanted = PublishRequest(path=str(path), audience=audience, copy=True)
+            readers = PRIVATE if path.name in text and path.name not in shared else audience
+            wanted = PublishRequest(path=str(path), audience=readers, copy=True)
             done.append((path.name, await face.services.items.publish(wanted)))
 
 
@@ -141,7 +148,7 @@ def _with_pictures(text: str, files: Sequence[tuple[str, Published]]) -> str:
         address = f"pkn:{file.item}"
         named = re.compile(rf"(\]\()<?{re.escape(name)}>?(\))")
         text, times = named.subn(rf"\1{address}\2", text)
-        if not times:
+        if not times and (name not in text or name in without_comments(text)):
             text = f"{text.rstrip()}\n\n![{file.title}]({address})\n".lstrip("\n")
     return text
 
@@ -158,7 +165,7 @@ async def _sheet(
     near = await face.near()
     shown = None
     if preview and values.get("text"):
-        page = await face.renderer.markdown(values["text"])
+        page = await face.renderer.markdown(await asyncio.to_thread(without_comments, values["text"]))
         shown = await asyncio.to_thread(cleaned, page, lambda _: None)
     return face.page(
         request,
@@ -177,7 +184,7 @@ async def _preview(request: web.Request) -> web.StreamResponse:
     """A text as it will look: what the script shows beside the sheet while one writes."""
     face = request.app[FACE]
     fields = await face.form(request)
-    page = await face.renderer.markdown(field(fields, "text"))
+    page = await face.renderer.markdown(await asyncio.to_thread(without_comments, field(fields, "text")))
     links = Links(())
     if base := field(fields, "base"):
         links = Links((await face.services.items.show(base, fetch=False, timeout_s=_FETCH_SECONDS)).linked)
@@ -193,7 +200,9 @@ async def _preview(request: web.Request) -> web.StreamResponse:
 async def _open(request: web.Request) -> web.StreamResponse:
     """An item's text in the form."""
     face = request.app[FACE]
-    detail = await face.services.items.show(request.match_info["item"], fetch=True, timeout_s=_FETCH_SECONDS)
+    detail = await face.services.items.show(
+        request.match_info["item"], fetch=True, timeout_s=_FETCH_SECONDS, hidden=True
+    )
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
     values = {"title": detail.title, "text": detail.text, "tags": ", ".join(detail.tags)}

@@ -65,6 +65,8 @@ class Captured:
     audience_reason: str = ""
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None
+    hidden_links: tuple[str, ...] = ()
+    """Hrefs that stand only in hidden comments. `text` and `data` still have these comments."""
 
 
 def first_line(text: str, *, strip: str = "") -> str:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.fields import flat
 from pknd.formats.capture.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
 from pknd.formats.capture.hashtags import hashtags
@@ -21,9 +24,15 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
     front = read_front_matter(text)
     body = front.body
     said = stated(front, hashtags(body))
-    heading = heading_of(body)
+    readers, links = said.readers, _links(front, text)
+    seen, seen_links = without_comments(body), links
+    if (shared := without_comments(text)) != text:
+        # A comment may narrow the readers, and says nothing else.
+        fields = read_front_matter(shared)
+        said = stated(fields, hashtags(seen))
+        seen_links = _links(replace(fields, body=seen), shared)
+    heading = heading_of(seen)
     data = body.encode("utf-8")
-    readers = said.readers
     return Captured(
         kind=said.kind,
         title=said.title or heading or fallback_title,
@@ -38,8 +47,8 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
         audience=readers.audience,
         dated=said.dated,
         url=said.url,
-        # Front matter shows pictures and names notes, too.
-        links=_exported_links(front) if front.is_exported else links_of(text),
+        links=seen_links,
+        hidden_links=tuple(sorted(set(links) - set(seen_links))),
         stated_title=said.title,
         heading=heading or None,
         aliases=said.aliases,
@@ -49,7 +58,9 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
     )
 
 
-def _exported_links(front: FrontMatter) -> tuple[str, ...]:
-    """List the links of an exported text; the id in its fields is not one."""
+def _links(front: FrontMatter, text: str) -> tuple[str, ...]:
+    """List the links of a text and of its front matter; the id of an exported text is not one."""
+    if not front.is_exported:
+        return links_of(text)
     named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]
     return tuple(dict.fromkeys((*named, *links_of(front.body))))

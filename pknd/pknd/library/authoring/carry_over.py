@@ -13,14 +13,17 @@ from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
+from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind, first_line
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.files import capture_text
 from pknd.library.authoring.drafts import analysed_part
+from pknd.library.authoring.hidden import insertions_of
 from pknd.library.authoring.sources import digest_of
 from pknd.network.contents.content import read_whole
 from pknd.storage.store.contents.files import BlockFiles
@@ -86,7 +89,7 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
     ):
         return None
     try:
-        data = read_whole(db, files, payload)
+        data = inserted(read_whole(db, files, payload), insertions_of(db, record))
         return replace(capture_text(Path(item.name or ""), data, len(data)), data=data)
     except (DomainError, LookupError, ValueError, OriginalChanged):
         return None
@@ -153,5 +156,8 @@ def _given_language(old: Captured, item: Item, default_lang: str) -> str | None:
     """The language of a version, unless it was found by reading."""
     if old.text is None or item.lang is None:
         return item.lang
-    found = guess_language(item_text(item.title, analysed_part(old.text), item.url), default_lang)
+    found = guess_language(
+        item_text(item.title, analysed_part(without_comments(old.text, old.media_type)), item.url),
+        default_lang,
+    )
     return None if found == item.lang else item.lang

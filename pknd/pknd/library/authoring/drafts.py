@@ -6,6 +6,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured
+from pknd.formats.capture.comments import comment_spans
 from pknd.formats.capture.excerpts import clipped
 from pknd.formats.capture.language import language_note
 from pknd.library.authoring.analysis import Analysed, Wording
@@ -28,7 +29,14 @@ def notes_on(captured: Captured) -> tuple[str, ...]:
         notes.append(note)
     if len(captured.tags) > limits.TAGS:
         notes.append(f"it has {len(captured.tags)} tags; only the first {limits.TAGS} are kept")
-    return tuple(notes)
+    return (*notes, *note_on_hidden(len(comment_spans(captured.text or "", captured.media_type))))
+
+
+def note_on_hidden(count: int) -> tuple[str, ...]:
+    """Tell the user that others do not get the comments of a text."""
+    if count == 1:
+        return ("its hidden comment stays on your machines",)
+    return (f"its {count} hidden comments stay on your machines",) if count else ()
 
 
 def analysed_part(text: str) -> str:

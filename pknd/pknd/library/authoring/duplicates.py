@@ -128,7 +128,10 @@ def _reason_to_keep(db: sqlite3.Connection, pair: _Pair) -> str | None:
     # Both machines choose the same copy, also while they are apart.
     if (mine.record.time, mine.record.id) < (other.record.time, other.record.id):
         return "the spare one is on the other machine"
-    rows = db.execute("SELECT block FROM record WHERE item = ? AND id <> ?", (mine.record.id, pair.here.id))
+    rows = db.execute(
+        "SELECT block FROM record WHERE item = ? AND id <> ? AND kind <> 'hidden'",
+        (mine.record.id, pair.here.id),
+    )
     # An import may write a second version that only adds links.
     for one in [decoded(block) for (block,) in rows]:
         if _summary(one) != _summary(pair.here) or not _is_one_file(replace(pair, twin=one)):

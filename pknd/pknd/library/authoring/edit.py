@@ -10,12 +10,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records import limits
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.excerpts import clipped
 from pknd.formats.capture.files import capture_file
 from pknd.formats.capture.html import title_and_text
@@ -23,6 +24,7 @@ from pknd.formats.capture.links import links_of
 from pknd.formats.capture.markdown import capture_markdown, heading_of
 from pknd.formats.capture.tags import clean_tags
 from pknd.formats.capture.texts import capture_page
+from pknd.library.authoring.hidden import own_text
 from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.publish import given_language
 from pknd.library.authoring.stated_circles import with_circle
@@ -43,7 +45,9 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
     """
     written = request.path is not None or request.text is not None
     was = held.record.audience or PUBLIC
-    captured = with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item)
+    captured = (
+        with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
+    )
     if captured.audience not in (None, was):
         raise DomainError(
             ErrorCode.CONFLICT,
@@ -120,11 +124,11 @@ def _is_headed(store: Store, item: Item) -> bool:
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
         return False
     text = data.decode("utf-8", errors="replace")
-    heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(text)
+    heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(without_comments(text))
     return bool(item.title) and clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title
 
 
-def _unchanged(store: Store, held: Held, item: Item) -> Captured:
+def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
     """Keep the content, for an edit of title or tags alone."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
@@ -135,6 +139,9 @@ def _unchanged(store: Store, held: Held, item: Item) -> Captured:
     data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
     media_type = payload.type if payload is not None else "text/plain"
     text = data.decode("utf-8", errors="replace") if media_type.startswith("text/") else None
+    if (shared := text) is not None:
+        text = store.read_now(lambda db: own_text(db, files, held, shared, me))
+        data = data if text == shared else text.encode()
     return Captured(
         kind=ItemKind(held.record.kind),
         title=item.title,
@@ -143,5 +150,5 @@ def _unchanged(store: Store, held: Held, item: Item) -> Captured:
         data=data if payload is not None else None,
         size=len(data),
         name=item.name,
-        links=links_of(text or ""),
+        links=links_of(without_comments(text or "", media_type)),
     )

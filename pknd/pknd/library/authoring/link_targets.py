@@ -13,6 +13,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.files import stem_of_name
 from pknd.formats.capture.links import links_of
 from pknd.library.authoring.names import Names
@@ -37,7 +38,7 @@ def hrefs_of(captured: Captured) -> tuple[str, ...]:
     """List the links of a captured file as written, without those into the web."""
     found = captured.links
     if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
-        found = links_of(captured.text)
+        found = links_of(without_comments(captured.text, captured.media_type))
     return tuple(href for href in found if not href.startswith(_WEB))
 
 

@@ -14,6 +14,7 @@ from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.links import links_of
 from pknd.formats.capture.markdown import heading_of
 from pknd.library.authoring.edit import origin_of
@@ -117,7 +118,7 @@ def merged_draft(
     if all(
         heading_of(texts(one.record.id) or "") == body.title for one, body in zip(own, bodies, strict=True)
     ):
-        merged_title, disputed = heading_of(text) or merged_title, False
+        merged_title, disputed = heading_of(without_comments(text)) or merged_title, False
     if disputed and title is None:
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
@@ -133,7 +134,7 @@ def merged_draft(
         lang=merge_values(None if base is None else base.lang, [one.lang for one in bodies])[0],
         dated=record.dated,
         url=newest.url,
-        links=links_of(text),
+        links=links_of(without_comments(text)),
     )
     item = record.item_id
     sources = tuple(one.record.item_id for one in merging.others)

@@ -22,6 +22,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.traces import cleaned, tells_place, without_traces
+from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.media import opened
 from pknd.storage.store.contents.own_pieces import Piece, length_of, read_content
 
@@ -88,12 +89,18 @@ def plan_payload(
 
 
 def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
-    """Whether a payload is what a captured item gives; reads and hashes, so for a thread."""
+    """Whether a payload is what a captured item gives; reads and hashes, so for a thread.
+
+    `traces`: with what a camera wrote into it, and with its hidden comments.
+    """
     # Sealed under the same key, the same content has the same name.
     key = payload.key
     try:
         plan = plan_payload(
-            captured, sealed=key is not None, random_bytes=lambda count: key or bytes(count), traces=traces
+            captured if traces else for_others(captured)[0],
+            sealed=key is not None,
+            random_bytes=lambda count: key or bytes(count),
+            traces=traces,
         )
     except CaptureError:
         return False
@@ -101,11 +108,11 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
 
 
 def content_sizes(captured: Captured) -> set[int]:
-    """Return how long the content may be: with what a camera wrote into it, and without."""
+    """Return how long the content may be: with camera traces or hidden comments, and without."""
     try:
         with opened(captured) as (read, size):
-            return {size, length_of(cleaned(read, size).pieces, size)}
-    except OSError:
+            return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}
+    except (OSError, CaptureError):
         return {captured.size}
 
 

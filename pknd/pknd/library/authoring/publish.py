@@ -17,11 +17,13 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.addresses import IN_PRIVATE_NETWORK, private_reason
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.files import capture_file, shown
 from pknd.formats.capture.language import LANGUAGE_HINT, language_tag
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
+from pknd.library.authoring.hidden import as_written
 from pknd.library.authoring.link_targets import linked_items, names_of
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.planning import Readers, kept_links, next_version, plan_file
@@ -90,7 +92,7 @@ def capture_given(request: PublishRequest) -> Given:
     if request.text is not None and len(given) == 1:
         captured = capture_markdown(request.text, fallback_title="")
         # Of what its author wrote no line is the title before the front matter is told from it.
-        titled = replace(captured, title=captured.title or _first_line(captured.text or ""))
+        titled = replace(captured, title=captured.title or _first_line(without_comments(captured.text or "")))
         return Given(_with_fields(titled, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
@@ -219,7 +221,7 @@ def _bookmark_again(
         # The user has shared the address, and nothing of what is behind it.
         page = WebPage()
         notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
-    note = note_of(db, files, item)
+    note = as_written(db, record, note_of(db, files, item))
     is_new = request.text is not None and request.text != note
     if not is_new and _says_all(record, request) and page.text in ("", page_text(db, record)):
         return Unchanged(record, notes=tuple(notes))

@@ -10,12 +10,14 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.fields import RecordError
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Body, Item, Record
+from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.rosters import name_in, named_circles
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
@@ -24,6 +26,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.media.reader import MediaReader
 from pknd.library.authoring.analysis import Analysed, analyse_items
 from pknd.library.authoring.drafts import item_body, wording_of
+from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.media import described
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
@@ -65,6 +68,15 @@ class Draft:
     page: str = ""
     """The text of a bookmark's page, just fetched."""
 
+    def parted(self) -> tuple[Captured, Sequence[Insertion]]:
+        """Return the content for the audience, and the comments that stay home; as `for_others`."""
+        return (self.captured, ()) if self.audience == PRIVATE else for_others(self.captured)
+
+    @property
+    def content(self) -> Captured:
+        """The content to analyse; blocking."""
+        return self.parted()[0]
+
 
 @value_class
 class Made:
@@ -75,6 +87,7 @@ class Made:
     plan: PlannedPayload | None
     draft: Draft
     sketch: Sketch | None
+    hidden: Sequence[Insertion] = ()
 
 
 class Publisher:
@@ -153,7 +166,7 @@ class Publisher:
             CaptureError, DomainError: as `make` and `check_room` do.
         """
         analysed = analyse_items(
-            [wording_of(self.described(draft.captured), self.default_lang) for draft in drafts]
+            [wording_of(self.described(draft.content), self.default_lang) for draft in drafts]
         )
         made = [
             self.make(draft, one, epochs.get(draft.audience))
@@ -168,7 +181,7 @@ class Publisher:
         Raises:
             CaptureError: the file cannot be read. DomainError: the record would be invalid.
         """
-        captured = draft.captured
+        captured, hidden = draft.parted()
         traces = draft.traces or draft.audience == PRIVATE or self._config.config.keep_metadata
         plan = (
             plan_payload(
@@ -193,7 +206,7 @@ class Publisher:
             captured.dated,
             draft.expires,
         )
-        return Made(record, wire, plan, draft, analysed.sketch)
+        return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     async def write(
         self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
@@ -216,6 +229,7 @@ class Publisher:
                 await asyncio.to_thread(write_copy, files, _own_file(one.plan.reference))
 
         arrivals = [_arrival(one) for one in made]
+        hidden = await self._sign_hidden([(one.record, one.hidden) for one in made if one.hidden])
 
         def work(db: sqlite3.Connection) -> None:
             for one in made:
@@ -236,6 +250,7 @@ class Publisher:
                         else:
                             put_own_file(db, _own_file(own), record=outcome.rowid)
             put_blocks(db, files, blocks)
+            _put_hidden(db, hidden, now)
             for one in made:
                 if one.draft.source is not None and one.draft.moved_from is not None:
                     move_source(db, one.draft.moved_from, one.draft.source.path)
@@ -244,7 +259,7 @@ class Publisher:
                 along(db)
 
         await self._env.store.write(work)
-        self._announce([one.wire for one in made])
+        self._announce([*(one.record for one in hidden), *(one.wire for one in made)])
 
     async def write_record(
         self,
@@ -255,22 +270,29 @@ class Publisher:
         item: Cid | None = None,
         replaces: tuple[Cid, ...] = (),
         along: Callable[[sqlite3.Connection], object] | None = None,
+        hidden: Sequence[Insertion] = (),
+        extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Outcome]:
         """Write a record that has no payload: a profile, a vouch, a retraction.
 
-        `along` is done in the same transaction, so that neither is there without the other.
+        `along` is done in the same transaction, so that neither is there without the other. `hidden` are the
+        comments that were taken out of its text, `extra` the fields of a kind that has no class.
         """
         # What was written into a circle can be taken back by somebody who has left it.
         has_left = kind == "retraction"
         epoch = (
             None if audience in (None, PUBLIC) else await self.epoch(audience or TRUSTED, has_left=has_left)
         )
-        record, wire = await asyncio.to_thread(self._sign, kind, body, audience, epoch, item, replaces, None)
+        record, wire = await asyncio.to_thread(
+            self._sign, kind, body, audience, epoch, item, replaces, None, extra=extra
+        )
+        kept = await self._sign_hidden([(record, hidden)] if hidden else [])
         now, near = self._env.now(), self._people.view.near
         inner = None if wire is record else record
 
         def work(db: sqlite3.Connection) -> Outcome:
             outcome = ingest(db, wire, now=now, inner=inner, near=near)
+            _put_hidden(db, kept, now)
             if along is not None:
                 _expect_added(outcome, record)
                 along(db)
@@ -278,7 +300,7 @@ class Publisher:
 
         outcome = await self._env.store.write(work)
         _expect_added(outcome, record)
-        self._announce([wire])
+        self._announce([*(one.record for one in kept), wire])
         return record, outcome
 
     def announce_wire(self, records: Sequence[Record]) -> None:
@@ -318,6 +340,18 @@ class Publisher:
             return item
         return self._env.store.read_now(lambda db: with_page_of(db, item, draft.replaces[0]))
 
+    async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
+        """Seal the comments of texts for the user's own devices."""
+        if not texts:
+            return []
+        epoch = await self.epoch(PRIVATE)
+        signed = (
+            self._sign(HIDDEN, Unknown(), PRIVATE, epoch, one.item_id, (), None, one.expires, extra=fields)
+            for one, insertions in texts
+            for fields in hidden_fields(one.id, insertions)
+        )
+        return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
+
     def _sign(
         self,
         kind: str,
@@ -328,6 +362,8 @@ class Publisher:
         replaces: tuple[Cid, ...],
         dated: int | None,
         expires: int | None = None,
+        *,
+        extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Record]:
         keys = self._env.keys
         try:
@@ -342,6 +378,7 @@ class Publisher:
                 replaces=replaces,
                 dated=dated,
                 expires=expires,
+                extra=extra,
             )
             if epoch is None:
                 return record, record
@@ -375,6 +412,11 @@ def _arrival(made: Made) -> Arrival:
     return Arrival(made.wire, inner, made.sketch, complete=made.plan is not None)
 
 
+def _put_hidden(db: sqlite3.Connection, hidden: Sequence[Arrival], now: int) -> None:
+    for one in hidden:
+        _expect_added(ingest(db, one.record, now=now, inner=one.inner), one.cited)
+
+
 def _own_file(own: FileReference) -> OwnFile:
     return OwnFile(own.path, own.size, own.mtime_ns, own.key, own.chunks, own.pieces)
 
@@ -390,6 +432,7 @@ def _bytes_needed(made: Made) -> int:
     blocks = () if made.plan is None else made.plan.blocks
     copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
     size = 0 if copied is None else copied.size
+    size += 3 * sum(len(text) for _, text in made.hidden)
     return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size + len(made.draft.page)
 
 

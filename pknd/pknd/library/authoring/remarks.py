@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
@@ -13,14 +14,18 @@ from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, T
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
+from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.addresses import private_reason
+from pknd.formats.capture.comments import MARKDOWN
 from pknd.formats.capture.secret_contents import secret_content
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.bookmarks import is_feed_entry, note_of
+from pknd.library.authoring.drafts import note_on_hidden
+from pknd.library.authoring.hidden import as_written, split
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_item, find_record
@@ -95,7 +100,7 @@ class Remarks:
             )
         text = _checked_text(request.text, "comment")
         item = await self._env.store.read(lambda db: find_item(db, cid_text(record.item_id)))
-        if text == body.text:
+        if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):
             said = self._told(record, item, unchanged=True)
         else:
             said = await self._write(item, "comment", Comment(body.about, text), earlier=record)
@@ -213,16 +218,26 @@ class Remarks:
         if readers is None:
             view = self._people.view
             readers = await self._env.store.read(lambda db: audience_of_remark(db, held, view))
-        if isinstance(body, Comment | Share):
-            text = body.text if isinstance(body, Comment) else body.note
+        hidden: Sequence[Insertion] = ()
+        if isinstance(body, Comment | Share) and readers != PRIVATE:
+            data, hidden = split((body.text if isinstance(body, Comment) else body.note).encode(), MARKDOWN)
+            text = data.decode()
+            if isinstance(body, Comment) and not text.strip():
+                raise DomainError(
+                    ErrorCode.BAD_REQUEST,
+                    "all of the comment is hidden text",
+                    "write something outside the marks",
+                )
+            body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
             await asyncio.to_thread(_check_secret, text, readers)
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
         record, _ = await self._publisher.write_record(
-            kind, body, audience=readers, item=held.record.item_id, replaces=replaces
+            kind, body, audience=readers, item=held.record.item_id, replaces=replaces, hidden=hidden
         )
-        return self._told(record, held)
+        told = self._told(record, held)
+        return replace(told, warnings=(*told.warnings, *note_on_hidden(len(hidden))))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
         """Retract all versions of the user's remarks of one kind on an item."""

@@ -23,6 +23,7 @@ from pkn_protocol.text.merge import marks_left
 from pknd.base.errors import DomainError
 from pknd.library.authoring.cut import capture_cutting, cutting_draft
 from pknd.library.authoring.drafts import notes_on
+from pknd.library.authoring.hidden import with_earlier_comments
 from pknd.library.authoring.merge import Merging, merged_draft, plan_merge
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_item, find_version, version_before, version_numbers
@@ -81,12 +82,15 @@ class Pages:
         else:
             await asyncio.to_thread(check_secret, None, text, merging.audience)
             _check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
-        written = text
+        shared = text
+        written = await store.read(lambda db: with_earlier_comments(db, store.files, merging.own, shared, me))
         draft, notes = await store.read(
             lambda db: merged_draft(db, merging, written, request.title, texts.known.get)
         )
         [made] = await self._publisher.publish([draft])
-        return Merged(item, merged, published=await self._items.told(made.record, notes))
+        return Merged(
+            item, merged, published=await self._items.told(made.record, (*notes_on(draft.captured), *notes))
+        )
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish a part of an item as one's own, with where it comes from."""

@@ -14,6 +14,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pknd.library.authoring.hidden import as_written
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.relayed import name_passed_on
@@ -64,7 +65,7 @@ def comments_of(
             cid_text(name),
             *called[author],
             written.get(name, record.time),
-            record.body.text,
+            as_written(db, record, record.body.text) if author == view.me else record.body.text,
             own=author == view.me,
             reply_to=cid_text(names.get(about, about)) if is_reply else None,
             distance=view.distances.get(author),

@@ -47,6 +47,7 @@ from pknd.library.authoring.web_pages import PageFetcher, WebPage
 from pknd.library.items.bookmarks import BookmarkList
 from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.detail import detail_of
+from pknd.library.items.hidden import own_payload, with_hidden
 from pknd.library.items.history import history_of
 from pknd.library.items.media import Media
 from pknd.library.items.remarks import comments_of
@@ -201,7 +202,7 @@ class Items:
         view, now = self._people.view, self._env.now()
         return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
 
-    async def show(self, ref: str, *, fetch: bool, timeout_s: float) -> ItemDetail:
+    async def show(self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False) -> ItemDetail:
         held = await self._env.store.read(lambda db: find_item(db, ref))
         item = held.record.body
         # A film is fetched by those who watch it, from where they are.
@@ -213,6 +214,7 @@ class Items:
 
         def work(db: sqlite3.Connection) -> ItemDetail:
             detail = detail_of(db, files, held, view, holders, now=now)
+            detail = with_hidden(db, files, held, detail, view.me, in_text=hidden)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
                 for one in self._related(db, held, _MOST_RELATED)
@@ -235,8 +237,12 @@ class Items:
         return await self._media.small_picture(held)
 
     async def payload(
-        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None
+        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, hidden: bool = False
     ) -> PayloadContent:
+        if hidden:
+            return await own_payload(
+                self._env.store, self.contents, ref, timeout_s=timeout_s, first=first, last=last
+            )
         return await self.contents.payload(ref, timeout_s=timeout_s, first=first, last=last)
 
     def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
@@ -19,6 +20,7 @@ from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
 from pknd.formats.capture.export_notes import NotedFields
 from pknd.formats.capture.front_matter import REMARKS_MARK
 from pknd.library.authoring.bookmarks import is_feed_entry
+from pknd.library.authoring.hidden import insertions_of, own_text
 from pknd.library.items.content_reader import ContentReader
 from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import audience_label
@@ -110,6 +112,11 @@ class MarkdownExport:
         if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
             data = store.read_now(partial(self._text, one=one, held=held, layout=layout, view=view))
             folder.write(one.path, one.item, data, time=one.time)
+        elif item.payload is not None and (
+            hidden := store.read_now(lambda db: insertions_of(db, held.record))
+        ):
+            data = inserted(b"".join(pieces(store, item.payload)), hidden)
+            folder.write(one.path, one.item, data, time=one.time, fields=_fields(held, item, view))
         elif item.payload is not None and not folder.has(
             one.path, one.item, size=item.payload.size, time=one.time
         ):
@@ -126,7 +133,7 @@ class MarkdownExport:
         data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
         targets = layout.targets(one, item)
         text, others = with_relative_links(
-            data.decode("utf-8", "replace"),
+            own_text(db, self._env.store.files, held, data.decode("utf-8", "replace"), view.me),
             one.path,
             targets,
             place=place_of(one),

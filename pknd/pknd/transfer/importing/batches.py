@@ -147,7 +147,14 @@ class BatchWriter:
                 for number, one in captured.items()
             }
         )
-        analysed = self._pool.analyse([wording_of(draft.captured, lang) for draft, _ in drafts.values()])
+        wordings = []
+        for number, (draft, _) in list(drafts.items()):
+            try:
+                wordings.append(wording_of(draft.content, lang))
+            except DomainError as error:
+                self.done.failed[number] = failure(survey.path(number), error)
+                del drafts[number]
+        analysed = self._pool.analyse(wordings)
         return _Drafted(captured, drafts, analysed)
 
     def _sign(self, batch: _Drafted, epochs: Mapping[str, EpochKey]) -> dict[int, Made]:

@@ -13,6 +13,7 @@ from pknd.library.authoring.carry_over import stored_text
 from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.names import Names
 from pknd.library.authoring.sources import digest_of
+from pknd.social.trust.circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source, audience_of_source
@@ -32,8 +33,9 @@ def shown_before(
         captured, audience = _as_published(db, files, note), audience_of_source(db, note)
         if captured is None or audience is None:
             continue
-        found = {names.find(href, str(note.path)) for href in hrefs_of(captured)}
-        yield from ((number, audience) for number in found if number is not None and is_wanted(number, note))
+        for hrefs, readers in ((hrefs_of(captured), audience), (captured.hidden_links, PRIVATE)):
+            found = {names.find(href, str(note.path)) for href in hrefs}
+            yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
 
 
 def _as_published(db: sqlite3.Connection, files: BlockFiles, note: Source) -> Captured | None:

@@ -98,6 +98,7 @@ class Survey:
     _readers: dict[Readers, Readers] = field(default_factory=dict)
     """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_elsewhere: dict[int, str] = field(default_factory=dict)
 
     def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
@@ -137,6 +138,8 @@ class Survey:
             self.files[number] = one
             if hrefs := hrefs_of(captured):
                 self._hrefs[number] = hrefs
+            if captured.hidden_links:
+                self._hidden_hrefs[number] = captured.hidden_links
             if source is not None:
                 self._taken.add(source.path)
                 self.items[number] = source.item
@@ -202,6 +205,11 @@ class Survey:
             self.files[number].links = tuple(found)
             self.linked.update(found, (number,))
         self._hrefs.clear()
+        for number, hrefs in self._hidden_hrefs.items():
+            # A hidden comment counts as a private note.
+            for named in {self.names.find(href, self.names.paths[number]) for href in hrefs}:
+                if named is not None and named in self.files and self.files[named].is_shown:
+                    self._note_shown(named, PRIVATE)
         self._narrow()
         for one in self.files.values():
             if one.before is not None and one.readers.audience(one.before)[0] != one.before:

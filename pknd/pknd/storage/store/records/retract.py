@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.records.hidden import hidden_of_rows
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, OWNER
 from pknd.storage.store.records.remarks import remarks_named
 from pknd.storage.store.records.removal import Removal, remove_records
@@ -112,7 +114,10 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
         "SELECT rowid, id, kind FROM record WHERE item = ? AND kind <> 'retraction' AND (author = ? OR ?)",
         (item, author, owner),
     ).fetchall()
-    rows += remarks_named(db, item, author)
+    remarks = remarks_named(db, item, author)
+    rows += remarks + [
+        (one.rowid, one.record.id, HIDDEN) for one in hidden_of_rows(db, [row[0] for row in remarks])
+    ]
     db.executemany(
         "INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)",
         [(cid, by) for _, cid, _ in rows],

@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
+from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.excerpts import excerpt_of
 from pknd.formats.capture.html import visible_text
 from pknd.formats.html.renderer import Renderer, as_written
@@ -131,6 +132,8 @@ class SiteExport:
                     await asyncio.to_thread(folder.write, file.path, cid, content, time=one.time)
                 return ""
             text = (await asyncio.to_thread(b"".join, content)).decode("utf-8", "replace")
+            # Earlier programs published them.
+            text = await asyncio.to_thread(without_comments, text, one.media_type)
         except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
             self._absent.missing.setdefault(one.row, FileNote(one.title, str(error)))
             entry.file = None

@@ -1,0 +1,216 @@
+"""Hidden comments of a text: `%%…%%` and `<!-- … -->` outside code (SPEC, Records, Hidden comments)."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+MARKDOWN, HTML = "text/markdown", "text/html"
+MARKS = ("%%", "<!--")
+Span = tuple[int, int]
+
+_BULLET = r"(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]"
+_MARGIN = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
+# Four in a row end one comment and begin the next. Other runs are ornaments.
+_PERCENTS = r"(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])"
+_TOKEN = re.compile(
+    rf"^(?P<margin>{_MARGIN})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"
+    r"|^(?P<indent>[ \t]++)(?=\S)"
+    r"|\\[\\`<%]|\]\([^\s()]*+\)"
+    r"|(?P<ticks>`+)"
+    r"|<(?P<element>pre|code|script|style|textarea|div(?= class=.mermaid))(?=[\s>])"
+    r"|\{(?:%-?|\{[<%]) ?(?P<shortcode>highlight|mermaid)\b"
+    rf"|(?P<html><!--)|(?P<percents>{_PERCENTS})",
+    re.MULTILINE | re.IGNORECASE,
+)
+_IN_PAGE = re.compile(
+    r"(?P<comment><!--(?:>|->|.*?(?:--!?>|\Z)))"
+    r"|<(script|style|textarea|title|xmp)(?=[\s>]).*?(?:</\2|\Z)"
+    r"""|<[a-z](?>[^>=]++|=\s*+(?:"[^"]*+"?|'[^']*+'?)?)*+""",
+    re.IGNORECASE | re.DOTALL,
+)
+_LINE_MARGIN = re.compile(_MARGIN)
+_BLANK_LINE = r"\n[ \t\r>]*(?=\n)"
+# A span of code ends with its paragraph, and these lines begin another block.
+_BLOCK_END = rf"{_BLANK_LINE}|\n[ \t>]*(?:{_BULLET}|#+ |<!--|%%|```|~~~)"
+_LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
+# "100%%" and "%d%%" are percent signs of format strings.
+_AMOUNT = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
+_NEAR_CHARS = 80
+"""Longer than a margin or an amount. It keeps the time for a very long line linear."""
+
+
+def comment_spans(text: str, media_type: str | None) -> list[Span]:
+    """Find the comments, each with the space or the line that would be left over without it."""
+    if media_type not in (MARKDOWN, HTML) or not any(mark in text for mark in MARKS):
+        return []
+    if media_type == HTML:
+        found: Iterator[Span] = (one.span() for one in _IN_PAGE.finditer(text) if one["comment"])
+    else:
+        found = _Scanner(text).comments()
+    spans: list[Span] = []
+    for begin, end in found:
+        # An empty comment hides nothing, and keeps two lists apart.
+        if text[begin:end].strip("<!->% \t\r\n"):
+            spans.append(_with_space(text, begin, end, spans[-1][1] if spans else 0))
+    return spans
+
+
+def without_comments(text: str, media_type: str | None = MARKDOWN) -> str:
+    """Return a text as other people get it."""
+    return without_spans(text, comment_spans(text, media_type))
+
+
+def without_spans(text: str, spans: Sequence[Span]) -> str:
+    edges = [0, *(edge for span in spans for edge in span), len(text)]
+    return "".join(text[begin:end] for begin, end in zip(edges[::2], edges[1::2], strict=True))
+
+
+def comments_in(text: str, media_type: str | None = MARKDOWN) -> tuple[str, ...]:
+    """List the comments with their marks."""
+    return tuple(text[begin:end].strip() for begin, end in comment_spans(text, media_type))
+
+
+def _with_space(text: str, begin: int, end: int, least: int) -> Span:
+    first = begin
+    while first > least and text[first - 1] in " \t":
+        first -= 1
+    if first == 0 or text[first - 1] == "\n":
+        rest = _LINE_END.match(text, end)
+        return (first, rest.end()) if rest else (begin, end + text.startswith(" ", end))
+    return (begin if text[end : end + 1].strip() else first), end
+
+
+class _Scanner:
+    """One pass over Markdown. Of code and a comment, the one that begins first contains the other."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        self._places: dict[str, list[int]] = {}
+        self._ticks: dict[int, list[int]] = defaultdict(list)
+        for run in re.finditer("`+", text):
+            self._ticks[len(run[0])].append(run.start())
+
+    def comments(self) -> Iterator[Span]:
+        at = 0
+        while token := _TOKEN.search(self._text, at):
+            if token["html"] or token["percents"]:
+                end = self._html_end(token.start()) if token["html"] else self._percents_end(token.start())
+                if end is not None:
+                    yield token.start(), end
+                at = end or token.end()
+            else:
+                at = self._code_end(token)
+
+    def _html_end(self, begin: int) -> int | None:
+        end, size = self._next("-->", begin + 2), len(self._text)
+        if self._begins_line(begin):
+            return min(end + 3, size)
+        is_mention = self._next(_BLANK_LINE, begin) < self._next("<!--", begin + 1) < end
+        return None if end == size or is_mention else end + 3
+
+    def _percents_end(self, begin: int) -> int | None:
+        text, inside = self._text, begin + 2
+        end, size = self._next(_PERCENTS, inside), len(text)
+        if _AMOUNT.search(text, max(0, begin - _NEAR_CHARS), begin):
+            if end >= self._next("\n", begin):
+                return None
+            is_closed = text[end - 1] == " " and _LINE_END.match(text, end + 2)
+            return end + 2 if text[inside].isalpha() or is_closed else None
+        if self._begins_line(begin) and text[inside : inside + 1].isspace():
+            # As in Obsidian, an open block reaches to the end.
+            return min((self._closing(inside, size) or end) + 2, size)
+        if closing := self._closing(inside, self._next(_BLANK_LINE, begin)):
+            return closing + 2
+        if end == size:
+            return None
+        # Across paragraphs two marks may be unrelated, unless the second looks like an end.
+        marks = self._all(_PERCENTS)
+        is_paired = (len(marks) - bisect_left(marks, inside)) % 2 or text[end - 1].strip()
+        is_amount = text[end - 1].isdigit() and not self._begins_line(begin)
+        is_end = _LINE_END.match(text, end + 2) or (
+            text[end - 1] not in " \n`" and not text[end + 2].isalnum()
+        )
+        if is_end and is_paired and not is_amount:
+            return end + 2
+        return None
+
+    def _closing(self, at: int, limit: int) -> int | None:
+        """Find the next `%%` outside code."""
+        while token := _TOKEN.search(self._text, at, limit):
+            if token["percents"]:
+                return token.start()
+            if token[0] == "\\%":
+                at = token.start() + 1
+                continue
+            # A backtick within a word is an apostrophe.
+            is_code = token["fence"] or (token["ticks"] and not self._text[token.start() - 1].isalnum())
+            end = self._code_end(token) if is_code else token.end()
+            at = token.end() if token["fence"] and end == len(self._text) else end
+        return None
+
+    def _code_end(self, token: re.Match[str]) -> int:
+        """Find the end of the code that a token begins, or of the token if it begins none."""
+        at = token.end()
+        if token["fence"]:
+            return self._fence_end(token)
+        if token["indent"]:
+            return self._indented_end(token)
+        if token["ticks"]:
+            runs = self._ticks[len(token[0])]
+            number = bisect_left(runs, at)
+            is_closed = number < len(runs) and runs[number] < self._next(_BLOCK_END, at)
+            return runs[number] + len(token[0]) if is_closed else at
+        if name := (token["element"] or token["shortcode"] or "").lower():
+            end = self._next(rf"(?i)</{name}\s*>" if token["element"] else rf"(?:end|/ ?){name}\b", at)
+            return end if end < len(self._text) else at
+        return at
+
+    def _fence_end(self, token: re.Match[str]) -> int:
+        fence, margin = token["fence"], token["margin"]
+        deepest = len(margin.expandtabs(4)) + 3
+        closing = rf"\n[ \t>]{{0,{deepest}}}{fence[0]}{{{len(fence)},}}[ \t\r]*$"
+        # An open fence ends with its quotation or its list.
+        if ">" in margin:
+            closing += r"|(?=\n(?![ \t]*>))"
+        elif margin.strip(" \ufeff") or len(margin) > 3:
+            closing += r"|(?=\n\S)"
+        end = re.compile(closing, re.MULTILINE).search(self._text, token.end())
+        return len(self._text) if end is None else end.end()
+
+    def _indented_end(self, token: re.Match[str]) -> int:
+        """Indented code follows a blank line or a heading, four columns deeper than the text above."""
+        text, above, least = self._text, token.start(), 4
+        while above and text[above - 1].isspace():
+            above -= 1
+        if above:
+            line = text[text.rfind("\n", 0, above) + 1 : above]
+            margin = _LINE_MARGIN.match(line)
+            is_apart = text.count("\n", above, token.start()) > 1 or line.startswith(("# ", "##"))
+            if margin is None or not is_apart:
+                return token.end()
+            least += len(margin[0].expandtabs(4))
+        at = token.start()
+        while at < len(text):
+            end = self._next("\n", at)
+            if text[at : min(end, at + least)].expandtabs(4)[:least].strip():
+                break
+            at = end + 1
+        return max(at, token.end())
+
+    def _begins_line(self, at: int) -> bool:
+        before = self._text[max(0, at - _NEAR_CHARS) : at].rpartition("\n")[2]
+        return not before.strip(" \t>\ufeff")
+
+    def _next(self, pattern: str, at: int) -> int:
+        """Find the next match, or the end of the text. Each pattern reads the text only once."""
+        places = self._all(pattern)
+        number = bisect_left(places, at)
+        return places[number] if number < len(places) else len(self._text)
+
+    def _all(self, pattern: str) -> list[int]:
+        if pattern not in self._places:
+            self._places[pattern] = [one.start() for one in re.finditer(pattern, self._text)]
+        return self._places[pattern]

@@ -1,0 +1,26 @@
+"""Lookup of the user's `hidden` records."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.records.hidden import KIND, about_of
+from pkn_protocol.records.ids import Cid
+from pknd.storage.store.records.lookup import COLUMNS, OWNER, Held, get_row, held_of_row
+
+
+def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Held]:
+    """Find the records with the comments of one version of an item, or of one remark on it."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND +kind = ? AND +audience = 'private'"  # noqa: S608
+        " AND +author = (SELECT value FROM setting WHERE key = ?) AND understood AND instr(block, ?)",
+        (item, KIND, OWNER, about),
+    )
+    return [one for one in map(held_of_row, rows) if about_of(one.record) == about]
+
+
+def hidden_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[Held]:
+    """Find the records that are to be deleted with these versions or remarks."""
+    records = [held.record for rowid in rowids if (held := get_row(db, rowid)) is not None]
+    return [one for record in records for one in hidden_records(db, record.item_id, record.id)]

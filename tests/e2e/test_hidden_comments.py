@@ -1,0 +1,55 @@
+"""Hidden comments reach no reader, and their author keeps them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.e2e.harness import Node, running, trust_each_other, wait_for
+
+OFFER = (
+    "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"
+)
+FILES = {
+    "offer.md": OFFER,
+    "large.md": "# Large\n\n" + "Many words.\n" * 100_000 + "%%\n" + "qqlong\n" * 5000 + "%%\nThe end.\n",
+    "page.html": "<title>Saved</title><p>Seen<!-- qqpage --></p>",
+    "empty.md": "%%qqall%%\n",
+}
+WORDS = [b"qqtitle", b"qqless", b"qqtag", b"qqplan", b"qqhtml", b"qqlong", b"qqpage", b"qqall", b"qqsaid"]
+
+
+def words_in(folder: Path) -> list[bytes]:
+    data = b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
+    return [word for word in WORDS if word in data]
+
+
+def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
+    anna, bruno, vault = Node("Anna", tmp_path), Node("Bruno", tmp_path), tmp_path / "vault"
+    vault.mkdir()
+    for name, text in FILES.items():
+        (vault / name).write_text(text)
+    (vault / "qqplan.png").write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
+    with running(anna, bruno):
+        bruno.connect(anna)
+        trust_each_other(anna, bruno)
+        assert "3 hidden comments" in str(anna.pkn("import", str(vault), "--to", "public", "--yes"))
+        wait_for("the notes", lambda: len(bruno.pkn("list")["items"]) == len(FILES))
+        items = {bruno.pkn("show", one["id"])["name"]: one["id"] for one in bruno.pkn("list")["items"]}
+        offer = items["offer.md"]
+        assert {name: anna.run("get", item).stdout for name, item in items.items()} == FILES
+        assert bruno.pkn("show", offer)["text"] == "# Offer\n\nWe ask for ten euros.\n\n"
+        assert anna.pkn("import", str(vault), "--to", "public", "--yes")["imported"] == 0
+
+        anna.pkn("edit", offer, "--tag", "money")
+        said = anna.pkn("comment", offer, "Agreed. %%qqsaid%%")
+        wait_for("the comment", lambda: bool(bruno.pkn("show", offer)["comments"]))
+        assert anna.pkn("show", offer)["text"] == OFFER
+        assert bruno.query("qqless") == [] and words_in(bruno.home) == []
+        anna.pkn("export", "site", str(tmp_path / "site"))
+        anna.pkn("export", "markdown", str(tmp_path / "own"))
+        assert (words_in(tmp_path / "site"), words_in(tmp_path / "own")) == ([], WORDS)
+
+        anna.pkn("retract", said["id"], "--yes")
+        assert anna.files_with(b"qqsaid") == []
+        anna.pkn("retract", offer, "--yes")
+        assert anna.files_with(b"qqless") == []
