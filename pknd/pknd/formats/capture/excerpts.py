@@ -10,7 +10,7 @@ EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_CHARS = (1024, 8192)
 """The second is for texts that begin with badges or long addresses."""
-_RAW = re.compile(r"\]\(|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 
 
