@@ -29,6 +29,7 @@ from pkn_protocol.records.model import (
     Vouch,
 )
 from pkn_protocol.records.signing import SIGNATURE_BYTES
+from pkn_protocol.records.targets import ENTRY_BYTES, HANDLE_BYTES
 
 KEY_BYTES = 32
 BOX_BYTES = 80
@@ -90,19 +91,21 @@ def _read_item(fields: Fields) -> Item:
         url=fields.optional_text("url", limits.URL_BYTES),
         name=fields.optional_text("name", limits.NAME_BYTES),
         vectors=_read_vectors(fields.take("vectors")),
-        page_sketch=_read_page_sketch(fields),
+        page_sketch=_read_added(fields, "page_sketch", lambda _: True),
+        targets=_read_added(fields, "targets", lambda size: size % ENTRY_BYTES == 0),
+        handle=_read_added(fields, "handle", lambda size: size == HANDLE_BYTES),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
 
 
-def _read_page_sketch(fields: Fields) -> bytes | None:
-    # Earlier programs accept any value here. One of another type stays an unknown field.
-    value = fields.rest.get("page_sketch")
-    if not isinstance(value, bytes):
+def _read_added(fields: Fields, name: str, is_size: Callable[[int], bool]) -> bytes | None:
+    # Earlier programs accept any value here. One of another type or size stays an unknown field.
+    value = fields.rest.get(name)
+    if not isinstance(value, bytes) or not is_size(len(value)):
         return None
-    fields.take("page_sketch")
+    fields.take(name)
     return value
 
 
@@ -133,6 +136,8 @@ def _write_item(body: Body) -> dict[str, Value]:
         "payload": None if body.payload is None else write_payload(body.payload),
         "derived_from": None if body.derived_from is None else CidLink(body.derived_from),
         "links": [CidLink(cid) for cid in body.links] or None,
+        "targets": body.targets,
+        "handle": body.handle,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,

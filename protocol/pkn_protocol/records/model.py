@@ -58,6 +58,10 @@ class Item:
     vectors: tuple[Vector, ...] = ()
     page_sketch: bytes | None = None
     """The words of the web page at `url`."""
+    targets: bytes | None = None
+    """The item that each link means; see `pkn_protocol.records.targets`."""
+    handle: bytes | None = None
+    """The name of this item in the `targets` of records that were signed before it had an id."""
 
 
 @value_class

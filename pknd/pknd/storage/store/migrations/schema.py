@@ -21,10 +21,11 @@ from pknd.storage.store.migrations.m13_feeds import feeds, served_feeds
 from pknd.storage.store.migrations.m14_folders import folders
 from pknd.storage.store.migrations.m17_removed_devices import removed_devices
 from pknd.storage.store.migrations.m19_large_homes import large_homes
+from pknd.storage.store.migrations.m21_handles import handles
 from pknd.storage.store.rows import parts, select_in
 from pknd.storage.store.sources.web_pages import web_pages
 
-SCHEMA_VERSION = 20
+SCHEMA_VERSION = 21
 """Raised with each migration: an older program refuses a home that a newer one has written."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -304,3 +305,4 @@ MIGRATIONS(name="0017_removed_devices")(removed_devices)
 MIGRATIONS(name="0018_own_settings")(own_settings)
 MIGRATIONS(name="0019_large_homes")(large_homes)
 MIGRATIONS(name="0020_term_vectors")(term_vectors)
+MIGRATIONS(name="0021_handles")(handles)

@@ -19,6 +19,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.ingest import add_payload, ingest, scope_of
+from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
 from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
@@ -165,13 +166,7 @@ class _Run:
         insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
         self._add_to_sums(placed)
         note_arrivals(db, [one.cited for one in placed])
-        insert_rows(
-            db,
-            "INSERT INTO link (target, record)",
-            2,
-            [(target, one.cited) for one in placed for target in one.item.links],
-            then="ON CONFLICT DO NOTHING",
-        )
+        index_links(db, [(one.cited, one.item) for one in placed])
         insert_rows(
             db,
             "INSERT INTO tag (tag, record)",

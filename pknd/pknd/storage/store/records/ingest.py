@@ -31,6 +31,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
@@ -230,10 +231,7 @@ def _add_item(
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
     else:
         refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
-    if item.links:
-        db.executemany(
-            "INSERT OR IGNORE INTO link (target, record) VALUES (?, ?)", [(t, rowid) for t in item.links]
-        )
+    index_links(db, [(rowid, item)])
     if item.tags:
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",

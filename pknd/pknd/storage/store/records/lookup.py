@@ -12,6 +12,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import select_found
 
 MOST_OF_SHORT = 4
@@ -275,9 +276,8 @@ def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
 def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """Shown items that link to an item; those by people near come first, so that no crowd hides them."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM link JOIN record ON record.rowid = link.record"  # noqa: S608
-        f" WHERE link.target = ? AND {VISIBLE}"
-        " ORDER BY record.author IN (SELECT author FROM near) DESC, record.time DESC LIMIT ?",
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
+        " ORDER BY record.author IN (SELECT author FROM near) DESC, record.time DESC LIMIT ?2",
         (item, most),
     )
     return [held_of_row(row) for row in rows]

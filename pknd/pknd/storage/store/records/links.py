@@ -1,0 +1,64 @@
+"""Index of links between items, in both directions."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
+from pknd.storage.store.rows import insert_rows
+
+LINKING = (
+    "record.rowid IN (SELECT link.record FROM link WHERE link.target IN"
+    " (SELECT ?1 UNION SELECT substr(?1, 5, 8) UNION SELECT handle FROM record AS version"
+    " JOIN handle ON handle.record = version.rowid WHERE version.item = ?1 AND version.shown))"
+)
+"""SQL for the records that link to the item ?1: by its id, its short id or its handle."""
+
+
+def index_links(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
+    """Note the links and handles of items, each with its row."""
+    rows = [(target, row) for row, item in items for target in (*item.links, *_further(item))]
+    insert_rows(db, "INSERT INTO link (target, record)", 2, rows, then="ON CONFLICT DO NOTHING")
+    if handles := [(row, item.handle) for row, item in items if item.handle is not None]:
+        insert_rows(db, "INSERT INTO handle (record, handle)", 2, handles, then="ON CONFLICT DO NOTHING")
+
+
+def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
+    """List the items that a record links to: its `links`, and the other `targets` that are held."""
+    if not isinstance(item := record.body, Item):
+        return ()
+    found = (target_item(db, record, target) for target in _further(item))
+    return tuple(dict.fromkeys((*item.links, *filter(None, found))))
+
+
+def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
+    """Find the item that a short id or a handle in a record's table means."""
+    if target == NOWHERE:
+        return None
+    if target == ITSELF:
+        return record.item_id
+    low, high = short_id_range(ShortId(target))
+    for cid in record.body.links if isinstance(record.body, Item) else ():
+        if low <= cid <= high:
+            return cid
+    row = db.execute("SELECT item FROM record WHERE item BETWEEN ? AND ? AND +head", (low, high)).fetchone()
+    if row is None:
+        # Anybody can copy a handle. Only the authors of the linking item say what it means.
+        row = db.execute(
+            "SELECT item FROM handle CROSS JOIN record ON record.rowid = handle.record"
+            " WHERE handle = ? AND shown AND author IN"
+            " (SELECT author FROM record WHERE item = ? AND shown AND +kind IN (?, 'page'))"
+            " ORDER BY time, id LIMIT 1",
+            (target, record.item_id, record.kind),
+        ).fetchone()
+    return None if row is None else Cid(row[0])
+
+
+def _further(item: Item) -> list[bytes]:
+    if not item.targets:
+        return []
+    known = {ITSELF, NOWHERE, *map(short_id, item.links)}
+    return [target for target in dict.fromkeys(unpack_targets(item.targets).values()) if target not in known]

@@ -1,0 +1,46 @@
+"""The table that says which item each link of a text means (SPEC, Records, Links)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from hashlib import blake2b
+from urllib.parse import unquote
+
+KEY_BYTES = 4
+"""Keys differ within one text only: two of 500 links have the same one in 1 of 34,000 such texts."""
+HANDLE_BYTES = 8
+"""As long as a short id, in whose place a handle stands."""
+ENTRY_BYTES = KEY_BYTES + HANDLE_BYTES
+ITSELF = bytes(HANDLE_BYTES)
+"""The target of a link to the item that has it."""
+NOWHERE = b"\xff" * HANDLE_BYTES
+"""The target of a link that means no item, whatever the names of the other targets suggest."""
+TRUNCATED = bytes(KEY_BYTES)
+"""The key that says that the record had no room for all entries."""
+# Elsewhere a # may belong to the name of a file.
+_ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
+
+
+def link_key(href: str) -> bytes:
+    """Hash a link, given without the escapes of Markdown and HTML."""
+    if href.startswith("[[") and href.endswith("]]"):
+        plain = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
+    else:
+        plain = unquote(_ANCHOR.sub(r"\1", href))
+    return blake2b(plain.encode("utf-8", "replace"), digest_size=KEY_BYTES).digest()
+
+
+def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
+    """Write as many entries as fit into `room` bytes."""
+    entries = [key + target for key, target in table.items()]
+    if len(entries) * ENTRY_BYTES > room:
+        entries[max(room // ENTRY_BYTES - 1, 0) :] = [TRUNCATED + ITSELF]
+    return b"".join(entries)
+
+
+def unpack_targets(packed: bytes | None) -> dict[bytes, bytes]:
+    """Read short ids and handles by the keys of their links."""
+    data = packed or b""
+    starts = range(0, len(data), ENTRY_BYTES)
+    return {data[at : at + KEY_BYTES]: data[at + KEY_BYTES : at + ENTRY_BYTES] for at in starts}
