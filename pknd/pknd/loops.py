@@ -120,8 +120,11 @@ class Upkeep:
     async def run(self) -> None:
         while True:
             await asyncio.sleep(MAINTENANCE_SECONDS)
-            await self.candidates.learn()
-            self.dialer.people_changed(self.people.view.neighbours)
-            await self.recovery.end_when_due()
-            await self.retention.maintain()
-            await self.env.store.maintain(now=self.env.now())
+            await self.once()
+
+    async def once(self) -> None:
+        await self.candidates.learn()
+        self.dialer.people_changed(self.people.view.neighbours)
+        await self.recovery.end_when_due()
+        await self.retention.maintain()
+        await self.env.store.maintain(now=self.env.now())

@@ -5,31 +5,32 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.trust.quotas import STRANGERS_SHARE
+from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.forgetting import bytes_of_marks, forget_stranger, trim_blocked, trim_marks
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retention import (
     BEYOND_HORIZON,
     Usage,
     drop_payloads,
-    forget_author,
     give_pages_back,
     halve_records,
     strangers,
     total_bytes,
     usage,
 )
+from pknd.storage.store.social.acquaintances import acquaintances
 
 STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
 SPARE_BYTES = 4 * 1024 * 1024
@@ -72,10 +73,13 @@ class Retention:
         expired = await self._in_batches(
             lambda db: remove_expired(db, now=self._env.now(), limit=_BATCH).records
         )
-        gone = await self._forget_strangers()
+        marks = await self._env.store.read(bytes_of_marks)
+        await self._trim(marks)
+        gone = await self._forget_strangers(marks)
         freed = await self._make_room(0)
+        # Blocking frees pages too.
+        await self._env.store.write(lambda db: give_pages_back(db, _PAGES_AT_ONCE))
         if expired or gone or freed:
-            await self._env.store.write(lambda db: give_pages_back(db, _PAGES_AT_ONCE))
             log.event("store.made_room", expired=expired, strangers=gone, bytes=freed)
 
     async def has_room(self) -> bool:
@@ -120,21 +124,38 @@ class Retention:
                 "free some space there; nothing was stored",
             )
 
-    async def _forget_strangers(self) -> int:
-        view = self._people.view
-        spared = view.neighbours | self._online()
+    async def _trim(self, marks: Mapping[AuthorId, int]) -> None:
+        """Delete what earlier programs kept of blocked people, and floods of retraction marks."""
+        view, max_disk = self._people.view, self._max_disk()
+        for author in view.blocked:
+            await self._env.store.write(partial(trim_blocked, author=author))
+        for author, size in marks.items():
+            share = view.quotas[author].bytes if author in view.quotas else max_disk
+            if author != view.me and size > close_cap(share, max_disk=max_disk):
+                await self._env.store.write(partial(trim_marks, author=author))
+
+    async def _forget_strangers(self, marks: Mapping[AuthorId, int]) -> int:
+        view, online = self._people.view, self._online()
         ceiling = self._max_disk() // STRANGERS_SHARE
-        found = await self._env.store.read(lambda db: strangers(db, view.neighbours | view.blocked))
+        found = await self._env.store.read(
+            lambda db: strangers(db, view.neighbours | view.blocked | acquaintances(db, view.me), marks)
+        )
         held = sum(stranger.bytes for stranger in found)
         oldest = self._env.now() - STRANGER_UNSEEN_MS
         gone = 0
         for stranger in found:
-            if stranger.author in spared or (stranger.seen >= oldest and held <= ceiling):
-                continue
-            await self._env.store.write(partial(forget_author, author=stranger.author))
-            held -= stranger.bytes
-            gone += 1
+            is_due = 0 < stranger.seen < oldest and not stranger.is_involved
+            if stranger.author not in online and (is_due or held > ceiling):
+                forget = partial(forget_stranger, author=stranger.author, wholly=held > ceiling)
+                gone += bool(await self._env.store.write(forget))
+                held -= stranger.bytes
         return gone
+
+    def _distances(self) -> dict[AuthorId, int]:
+        """Order people for making room. Present and former colleagues count like trusted people."""
+        view = self._people.view
+        close = view.former.union(*(circle.people for circle in view.circles.values()))
+        return {**view.distances, **dict.fromkeys(close, 1)}
 
     async def _make_room(self, size: int) -> int:
         """Delete until `size` bytes more would fit; how many bytes went."""
@@ -144,7 +165,7 @@ class Retention:
         surplus = before + size - self._max_disk()
         if surplus <= 0:
             return 0
-        me, distances = self._env.keys.author, self._people.view.distances
+        me, distances = self._env.keys.author, self._distances()
         for _ in range(_MOST_BATCHES):
             freed = await self._env.store.write(
                 partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH)
@@ -161,14 +182,14 @@ class Retention:
     async def _halve_farthest(self, size: int) -> None:
         """Delete the older half of the records of the farthest authors, when deleting contents was not
         enough."""
-        view = self._people.view
+        view, distances = self._people.view, self._distances()
         by_distance: dict[int, list[AuthorId]] = {}
         held = await self._env.store.read(
             lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]
         )
         for author in held:
             if author != view.me:
-                by_distance.setdefault(view.distances.get(author, BEYOND_HORIZON), []).append(author)
+                by_distance.setdefault(distances.get(author, BEYOND_HORIZON), []).append(author)
         for distance in sorted(by_distance, reverse=True):
             for author in by_distance[distance]:
                 await self._env.store.write(partial(halve_records, author=author))

@@ -37,7 +37,7 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
     for circle in (circles or {}).values():
         if circle.open and circle.may_include(author):
             authors |= {circle.owner, *(circle.members or ())}
-    return {one: horizon.floors.get(one) for one in authors - horizon.blocked}
+    return {one: horizon.floors.get(one) for one in authors - horizon.blocked - horizon.paused}
 
 
 class Agreement:

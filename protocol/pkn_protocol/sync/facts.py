@@ -41,12 +41,13 @@ class RecordFacts:
 @value_class
 class Horizon:
     """The people around: `distances` of those within the horizon, oneself (0) included; `floors` of authors
-    of whom only the newest is kept."""
+    of whom only the newest is kept; `paused` authors are not wanted for now."""
 
     me: AuthorId
     distances: Mapping[AuthorId, int]
     blocked: frozenset[AuthorId] = frozenset()
     floors: Mapping[AuthorId, Floor] = field(default_factory=dict)
+    paused: frozenset[AuthorId] = frozenset()
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
         """Those of whom records may have been deleted: they left, were blocked, or have another floor."""

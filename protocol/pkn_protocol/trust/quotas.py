@@ -18,6 +18,25 @@ MEMBERS_SHARE = 10
 RECORDS_SHARE = 2
 """Half of what is held for others is for records of people within the horizon, a tenth for strangers'; the
 rest is for payloads and indexes."""
+CAP_SHARE = 64
+"""No cap exceeds this part of the disk: 32 MiB of 2 GiB, or over 100,000 retractions."""
+CAPS_A_QUOTA = 8
+"""Six kinds have a cap, and two of them a reserve of the same size."""
+SMALL_CAP_BYTES = 256 * 1024
+"""Enough for an ordinary person's records of one kind."""
+LEAST_CAP_BYTES = 4096
+"""Enough for a name and a few devices."""
+
+
+@value_class
+class Caps:
+    """Bytes of an author beyond which new records are not stored.
+
+    `each_kind` is for each kind that no floor removes. `work` is for all others, where no floor may rise.
+    """
+
+    each_kind: int
+    work: int | None = None
 
 
 @value_class
@@ -65,6 +84,19 @@ def stranger_quota(strangers: int, *, max_disk: int) -> Quota:
 def member_quota(members: int, *, max_disk: int) -> Quota:
     """The quota of each person who is near through a circle alone, when there are so many of them."""
     return Quota(min(MEMBER_BYTES, max(0, max_disk) // MEMBERS_SHARE // max(1, members)))
+
+
+def close_cap(share: int, *, max_disk: int) -> int:
+    """The cap on each kind for a person whom the user deals with, and who has `share` bytes."""
+    return max(SMALL_CAP_BYTES, min(share, max_disk // CAP_SHARE))
+
+
+def distant_cap(share: int, people: int, *, max_disk: int) -> int:
+    """The cap on each kind for anybody else, when records of so many people are kept."""
+    most = max_disk // CAP_SHARE
+    return max(
+        LEAST_CAP_BYTES, min(SMALL_CAP_BYTES, most // max(1, people)), min(share // CAPS_A_QUOTA, most)
+    )
 
 
 def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | None:

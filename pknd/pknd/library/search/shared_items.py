@@ -11,11 +11,13 @@ from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Device, Record, Retraction, Share
+from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, Caps
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.lookup import BY_NEAR, IN_CIRCLE, ITEM_KIND_LIST, decoded
 
 _TIMEOUT_S = 30.0
@@ -62,7 +64,12 @@ class SharedItems:
         arrivals = await asyncio.to_thread(self._checked, blocks, frozenset(wanted))
         if arrivals:
             now, near = self._env.now(), self._people.view.near
-            await self._env.store.write(lambda db: ingest_many(db, arrivals, now=now, near=near))
+
+            def work(db: sqlite3.Connection) -> None:
+                check = CapCheck(db, lambda author: Caps(SMALL_CAP_BYTES))
+                ingest_many(db, [one for one in arrivals if check.admits(one.record)], now=now, near=near)
+
+            await self._env.store.write(work)
 
     def _checked(self, blocks: Sequence[bytes], wanted: frozenset[Cid]) -> list[Arrival]:
         """The items that were asked for, the devices that signed them, and retractions; devices first."""

@@ -31,6 +31,8 @@ class PeerConnection:
         self.started = asyncio.Event()
         self.proofs_heard = asyncio.Event()
         """Set by the peer's first want, which follows the proofs of its circles."""
+        self.retractions_due = asyncio.Event()
+        """Set when a named circle has new records that this peer does not get."""
         self.records_in = 0
         self.records_out = 0
         self.room = asyncio.Event()

@@ -14,12 +14,14 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle
+from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.peer_link import PeerLink
 from pknd.social.people.service import People
 from pknd.social.trust.circles import TRUSTED, granted_devices, known_epoch
 from pknd.social.trust.named_circles import farewells_for, keys_for, take_rosters
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.removed_devices import is_void, removal_notices, removed_at
 from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants, rosters
@@ -31,7 +33,10 @@ _MOST_STORED = 16
 class GrantKeeper:
     """Giver and taker of grants."""
 
-    def __init__(self, env: Environment, people: People) -> None:
+    def __init__(
+        self, env: Environment, people: People, caps: Callable[[AuthorId], Caps | None] = lambda author: None
+    ) -> None:
+        self._caps = caps
         self._env = env
         self._people = people
         self._taking = asyncio.Lock()
@@ -136,12 +141,23 @@ class GrantKeeper:
             log.event("sync.bad_grant", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error))
             return False
         now, known = self._env.now(), self._people.view.near | {link.peer.author}
+        blocked = self._people.view.blocked
 
         def work(db: sqlite3.Connection) -> bool:
-            new = take_rosters(db, self._env, [one for one in given if is_named(one[0])])
-            new |= _take_removals(db, [record for record, _ in given], known, now=now)
-            for record, keys in given:
-                if not keys or is_named(record) or is_void(db, record):
+            check = CapCheck(db, self._caps)
+            # A grant that gives another's key on is not stored.
+            fitting = [one for one in given if _is_given_on(one[0]) or check.admits(one[0])]
+            new = take_rosters(db, self._env, [one for one in fitting if is_named(one[0])])
+            new |= _take_removals(
+                db, [one for one, _ in fitting if one.author not in blocked], known, now=now
+            )
+            for record, keys in fitting:
+                if (
+                    not keys
+                    or is_named(record)
+                    or is_void(db, record)
+                    or not check.admits_keys(record.author)
+                ):
                     continue
                 ingest(db, record, now=now)
                 new |= _add_keys(db, record, keys, now=now)
@@ -151,6 +167,12 @@ class GrantKeeper:
         if new:
             await self._people.refresh()
         return new
+
+
+def _is_given_on(record: Record) -> bool:
+    return (
+        isinstance(record.body, Grant) and record.body.owner is not None and ROSTER_FIELD not in record.extra
+    )
 
 
 def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:

@@ -24,12 +24,14 @@ from pkn_protocol.records.codec import (
 )
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
+from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
-from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
+from pkn_protocol.trust.quotas import Caps, Quota, QuotaEntry, floor_of
 from pknd.network.sync.signatures import FEWEST, Signatures
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import Status, scope_of
 from pknd.storage.store.records.lookup import get
@@ -40,6 +42,7 @@ from pknd.storage.store.rows import select_in
 _PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant"})
 
 SEALED_FOR_OTHERS = "sealed for others"
+NO_ROOM = "beyond their author's share of the disk"
 NOT_WANTED = "not wanted"
 """Reason for refusing a record by somebody beyond the horizon."""
 
@@ -60,6 +63,8 @@ class Taken:
     people_changed: bool = False
     fault: ChannelError | None = None
     retracted: int = 0
+    exceeded: set[AuthorId] = field(default_factory=set)
+    """Authors of records that were refused for `NO_ROOM`."""
 
     def refuse(self, record: Cid, reason: str) -> None:
         self.refused.setdefault(reason, []).append(record)
@@ -75,11 +80,13 @@ class Intake:
         epochs: Callable[[], Mapping[bytes, EpochKey]],
         near: Callable[[], frozenset[AuthorId]],
         quota: Callable[[AuthorId], Quota | None],
+        caps: Callable[[AuthorId], Caps | None] = lambda author: None,
     ) -> None:
         self._env = env
         self._epochs = epochs
         self._near = near
         self._quota = quota
+        self._caps = caps
         self._signatures = Signatures()
         self._decoding = threading.Lock()
 
@@ -123,8 +130,9 @@ class Intake:
         now, near = self._env.now(), self._near()
 
         def work(db: sqlite3.Connection) -> None:
-            outcomes = ingest_many(db, checked, now=now, near=near)
-            for one, outcome in zip(checked, outcomes, strict=True):
+            fitting = self._within_caps(db, checked, taken)
+            outcomes = ingest_many(db, fitting, now=now, near=near)
+            for one, outcome in zip(fitting, outcomes, strict=True):
                 if outcome.status is Status.ADDED:
                     taken.added.append(one.record)
                     taken.cited.append(one.cited)
@@ -149,6 +157,20 @@ class Intake:
                 self._keep_quota(db, author)
 
         await self._env.store.write(work, large=len(checked) > MOST_FETCHED)
+
+    def _within_caps(self, db: sqlite3.Connection, checked: Sequence[Arrival], taken: Taken) -> list[Arrival]:
+        check, fitting = CapCheck(db, self._caps), []
+        # The user may have blocked somebody while the batch was verified.
+        blocked = {one for (one,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))}
+        for one in checked:
+            if one.record.author in blocked:
+                taken.refuse(one.record.id, NOT_WANTED)
+            elif check.admits(one.record, one.inner):
+                fitting.append(one)
+            else:
+                taken.refuse(one.record.id, NO_ROOM)
+        taken.exceeded = check.exceeded
+        return fitting
 
     def _keep_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
         quota = self._quota(author)

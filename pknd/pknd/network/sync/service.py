@@ -19,20 +19,21 @@ from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import DeviceRetraction, Grant, Record
+from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress, Stored
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
-from pkn_protocol.trust.quotas import Quota, member_quota, stranger_quota
 from pknd.base import log
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.sync.circle_rules import may_bring
 from pknd.network.sync.connection import PeerConnection
 from pknd.network.sync.grants import GrantKeeper
-from pknd.network.sync.intake import Intake, Taken
+from pknd.network.sync.intake import NO_ROOM, Intake, Taken
+from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
+from pknd.network.sync.shares import Shares
 from pknd.network.sync.store_reads import (
     PassedOn,
     facts_of,
@@ -42,7 +43,6 @@ from pknd.network.sync.store_reads import (
     read_records,
     read_rows,
 )
-from pknd.network.sync.strangers import StrangersMet
 from pknd.social.people.service import People
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -50,6 +50,7 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.retention import lift_floors
 from pknd.storage.store.records.row_feed import RowNews
+from pknd.storage.store.social.acquaintances import note_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
 
 REMOVED_BY_OWNER = "the device was removed by its owner"
@@ -66,17 +67,16 @@ class Sync:
     def __init__(self, env: Environment, people: People, *, max_disk: Callable[[], int]) -> None:
         self._env = env
         self._people = people
-        self._max_disk = max_disk
+        self.shares = Shares(people, max_disk, env.now)
         self._spreading = TreeSpreading(chance=random.random)
         self._node = SyncNode(Horizon(env.keys.author, {env.keys.author: 0}), {}, spreading=self._spreading)
-        self._grants = GrantKeeper(env, people)
+        self._grants = GrantKeeper(env, people, self.shares.caps)
         self._epochs: dict[bytes, Epoch] = {}
         self._floors: Mapping[AuthorId, Floor] = {}
         self._numbers = itertools.count(1)
         self._by_link: WeakKeyDictionary[PeerLink, PeerConnection] = WeakKeyDictionary()
         self._served: dict[int, PeerConnection] = {}
         self._arrived: Arrived | None = None
-        self._strangers = StrangersMet()
         self._wake_at: int | None = None
         self._woken = asyncio.Event()
         self._grants_due = False
@@ -87,7 +87,8 @@ class Sync:
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
             near=lambda: people.view.near,
-            quota=self._quota,
+            quota=self.shares.quota,
+            caps=self.shares.caps,
         )
 
     def on_arrival(self, arrived: Arrived) -> None:
@@ -102,6 +103,7 @@ class Sync:
         """Keep the machine's time; runs as long as the daemon."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._follow_changes())
+            tasks.create_task(self._end_pauses())
             while True:
                 await self._sleep()
                 if self._wake_at is not None and self._env.now() >= self._wake_at:
@@ -118,6 +120,7 @@ class Sync:
             self._grants_due = True
             self._refresh_due.set()
         self._note_removals(records)
+        self._note_sealed(records)
         if not self._served:
             # Whoever connects later compares.
             return
@@ -132,8 +135,9 @@ class Sync:
     async def take_packed(self, blocks: Sequence[bytes], packer: AuthorId) -> Taken:
         """Store records of a file that somebody has packed, by the rules for a peer of that person."""
         view = self._people.view
-        if packer not in view.distances:
-            self._strangers.met(packer)
+        if packer not in view.former | view.trusted | view.blocked | {view.me}:
+            await self._env.store.write(lambda db: note_acquaintances(db, [packer]))
+            await self._people.refresh()
         wanted = (view.near | {packer}) - view.blocked
         taken = await self._intake.take(blocks, wanted.__contains__, partial(may_bring, view, packer))
         if packer != view.me and await self._grants.open_stored(packer):
@@ -183,7 +187,7 @@ class Sync:
         """Keep in step with a peer until its connection ends."""
         peer = self._peer(link)
         if link.peer.author not in self._people.view.distances:
-            self._strangers.met(link.peer.author)
+            self.shares.strangers.met(link.peer.author)
         try:
             await peer.run(lambda: self._begin(peer))
         except* LinkClosed:
@@ -225,9 +229,9 @@ class Sync:
 
     async def people_changed(self) -> None:
         """Trust or vouches are others than before."""
-        self._strangers.forget(self._people.view.distances.keys())
+        self.shares.strangers.forget(self._people.view.distances.keys())
         try:
-            await self._env.store.write(lambda db: lift_floors(db, self._quota))
+            await self._env.store.write(lambda db: lift_floors(db, self.shares.quota))
         except DiskFull as error:
             # There is no room for what was left out either; the next change of people looks at them again.
             log.failure("sync.floors_not_lifted", error)
@@ -242,6 +246,7 @@ class Sync:
             link.device, link.author, peer.link.outbound, link.transcript, pair, link.device_record.block
         )
         self._do(self._node.connected(peer.conn, meeting, self._env.now()))
+        peer.spawn(send_late_retractions(self._env.store, peer, partial(self._node.may_see, peer.conn)))
 
     def _peer(self, link: PeerLink) -> PeerConnection:
         """A connection, known from when it is first heard of."""
@@ -323,7 +328,15 @@ class Sync:
             case e.OpenGrants(blocks=blocks):
                 if await self._grants.take(blocks, peer.link):
                     await self._refresh()
+                await self._take_late_retractions(blocks)
                 return e.GrantsOpened()
+
+    async def _take_late_retractions(self, blocks: Sequence[bytes]) -> None:
+        if sealed := await asyncio.to_thread(sealed_of, blocks):
+            view = self._people.view
+            rule = partial(is_late_retraction, view, self._epochs)
+            taken = await self._intake.take(sealed, (view.neighbours | view.former).__contains__, rule)
+            self.announce(taken.added)
 
     async def _grants_for(self, peer: PeerConnection) -> Sequence[bytes]:
         try:
@@ -348,15 +361,22 @@ class Sync:
     async def _store(self, effect: e.StoreBatch, peer: PeerConnection) -> None:
         try:
             rule = partial(may_bring, self._people.view, peer.link.peer.author)
-            taken = await self._intake.take(effect.blocks, effect.wanted.__contains__, rule)
+            # Records that were asked for before a pause are still taken where they fit.
+            paused = self.shares.paused - self._people.view.blocked
+            taken = await self._intake.take(
+                effect.blocks, lambda one: one in effect.wanted or one in paused, rule
+            )
         except Exception as error:
             # As when the disk is full: a comparison after a while brings what was not kept.
             log.failure("sync.not_stored", error, records=len(effect.blocks))
             self._answer(effect, e.NotStored())
             return
         await self._note_people(taken)
+        if self.shares.pause(taken.exceeded):
+            await self._refresh()
         self._answer(effect, _outcome(taken))
         self._note_removals(taken.added)
+        self._note_sealed(taken.added)
         if self._arrived is not None and taken.added:
             await self._arrived(taken, peer.link)
 
@@ -369,6 +389,19 @@ class Sync:
         robbed = {one.author for one in records if isinstance(one.body, DeviceRetraction)}
         if robbed and not robbed.isdisjoint(self._people.view.neighbours):
             self._do(self._node.device_removed(robbed, self._env.now()))
+
+    def _note_sealed(self, records: Sequence[Record]) -> None:
+        tags = {one.body.tag for one in records if isinstance(one.body, Sealed)} & self._epochs.keys()
+        named = [tag for tag in tags if name_in(self._epochs[tag].circle) is not None]
+        for peer in self._served.values():
+            if not all(self._node.may_see(peer.conn, tag) for tag in named):
+                peer.retractions_due.set()
+
+    async def _end_pauses(self) -> None:
+        while True:
+            await asyncio.sleep(_LONGEST_SLEEP_S)
+            if self.shares.end_pauses():
+                self._refresh_due.set()
 
     def _dropped(self, peer: PeerConnection) -> None:
         self._do(self._node.dropped(peer.conn, self._env.now()))
@@ -433,9 +466,9 @@ class Sync:
         circles = self._circles()
         self._shut_out(circles)
         self._do(self._node.circles_changed(circles, now))
-        self._do(
-            self._node.horizon_changed(Horizon(view.me, view.distances, view.blocked, self._floors), now)
-        )
+        self.shares.end_pauses()
+        horizon = Horizon(view.me, view.distances, view.blocked, self._floors, self.shares.paused)
+        self._do(self._node.horizon_changed(horizon, now))
 
     def _shut_out(self, circles: Circles) -> None:
         """End connections to removed devices, and those with a proven circle that one side has left."""
@@ -464,23 +497,13 @@ class Sync:
                 found[tag] = Circle(epoch.key, view.me, frozenset(), open=epoch.circle != PRIVATE)
         return found
 
-    def _quota(self, author: AuthorId) -> Quota | None:
-        view = self._people.view
-        if author == view.me:
-            return None
-        if author in view.quotas:
-            return view.quotas[author]
-        companions = view.companions
-        if author in companions:
-            return member_quota(len(companions), max_disk=self._max_disk())
-        return stranger_quota(len(self._strangers), max_disk=self._max_disk())
-
 
 def _outcome(taken: Taken) -> Stored:
     return Stored(
         added=tuple(map(facts_of, taken.added)),
         known=tuple(taken.known),
-        refused={reason: tuple(ids) for reason, ids in taken.refused.items()},
+        # The next want leaves out the authors who have no room.
+        refused={reason: tuple(ids) for reason, ids in taken.refused.items() if reason != NO_ROOM},
         retractions=tuple(taken.retractions),
         unknown=tuple(taken.unknown),
         fault=taken.fault,

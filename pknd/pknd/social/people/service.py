@@ -31,12 +31,13 @@ from pknd.social.trust.renewal import renew_circles, renewals_due
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import scope_of
 from pknd.storage.store.records.lookup import items_by_author
 from pknd.storage.store.records.relayed import name_passed_on
-from pknd.storage.store.records.removal import remove_author
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.versions import set_near
+from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
 from pknd.storage.store.social.circles import epoch_of, epochs_of
 from pknd.storage.store.social.peers import peers
 from pknd.storage.store.social.people import (
@@ -174,6 +175,7 @@ class People:
             )
 
         def work(db: sqlite3.Connection) -> None:
+            note_acquaintances(db, acquaintances(db, self.view.me))
             withdraw_opinion(db, author, self._env.now())
             members_changed(db, self._env)
 
@@ -189,12 +191,13 @@ class People:
         grants: list[Record] = []
 
         def work(db: sqlite3.Connection) -> None:
+            # The members of their circles stay acquaintances.
+            note_acquaintances(db, acquaintances(db, self.view.me))
             set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
             members_changed(db, self._env)
             # Other members would go on giving them what the user writes there.
             grants[:] = remove_from_circles(db, self._env, author)
-            # What they claim of themselves stays, so that the list of blocked people can be read.
-            remove_author(db, author, keep_standing=True)
+            forget_blocked(db, author)
 
         withdrawn = await self._write_with_vouch(author, work)
         await self.circles_changed(grants)

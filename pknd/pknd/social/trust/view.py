@@ -17,6 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.social.trust.circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import choices_of_circles, rosters
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
 
@@ -46,6 +47,8 @@ class PeopleView:
     """The circles that the user is in by an act of their own."""
     chosen: Mapping[AuthorId, str] = field(default_factory=dict)
     """The petnames that the user typed."""
+    former: frozenset[AuthorId] = frozenset()
+    """Acquaintances who are not trusted, blocked or in a circle with the user. Their work stays."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -131,6 +134,9 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
         chosen=chosen_petnames(db),
+        former=frozenset(acquaintances(db, me)).difference(
+            trusted, blocked, *(one.people for one in mine.values())
+        ),
     )
 
 

@@ -16,6 +16,7 @@ from pknd.storage.store.contents.blocks import is_complete, put_block, set_compl
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.floors import Floor, floor_of, forget_below
+from pknd.storage.store.records.forgetting import forget_stranger
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import (
     Filter,
@@ -26,7 +27,7 @@ from pknd.storage.store.records.lookup import (
     versions,
     with_prefix,
 )
-from pknd.storage.store.records.removal import remove_author, remove_expired
+from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.sums import sums_at
 from pknd.storage.store.social.people import claimed_names, devices_of, set_opinion
@@ -387,7 +388,7 @@ def test_removing_an_author_leaves_nothing_to_find(
     more = bruno.note("Shared page, more", kind="page", time=NOW + 1, item=page.id, replaces=(page.id,))
     for record in (page, more, bruno.note("Own note")):
         ingest(db, record, now=NOW, near={bruno.author})
-    remove_author(db, bruno.author, keep_standing=False)
+    forget_stranger(db, bruno.author, wholly=False)
     assert titles(db, NOW) == ["Shared page"]
     assert ingest(db, bruno.note("Back"), now=NOW).status is Status.UNKNOWN_DEVICE
     assert list(sums_at(db, bruno.author, [b""], at=NOW, floor=None)) == []

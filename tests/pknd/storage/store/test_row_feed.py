@@ -14,8 +14,9 @@ from pkn_protocol.reconciliation.rows import RowSum
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.sync.facts import RowName
 from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.removal import remove_author, remove_expired
+from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.row_feed import RowNews
 from pknd.storage.store.store import Store
 from tests.pknd.storage.store.people import NOW, Person
@@ -85,7 +86,7 @@ async def test_news_tell_all_that_happens_to_rows(store: Store, seed: int) -> No
         if number == 50:
             acts.append(lambda db: remove_expired(db, now=NOW, limit=500))
         if number == 55:
-            acts.append(lambda db: remove_author(db, people[1].author, keep_standing=True))
+            acts.append(lambda db: forget_blocked(db, people[1].author))
         await asyncio.gather(*(store.write(act) for act in acts))
         if chance.random() < 0.2:
             assert follower.rows == await store.read(rows_in), f"seed {seed}, step {number}"

@@ -19,9 +19,10 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Profile, Record
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.floors import Floor, floor_of, forget_below
+from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.records.removal import remove_author, remove_expired
+from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.sums import PeriodRow, ids_of_row, sums_at
 from tests.pknd.storage.store.empty import new_database
@@ -115,7 +116,7 @@ class SumsMachine(RuleBasedStateMachine):
 
     @rule(person=st.sampled_from(PEOPLE))
     def forget_somebody(self, person: Person) -> None:
-        remove_author(self.db, person.author, keep_standing=True)
+        forget_blocked(self.db, person.author)
         self.forget_what_is_gone()
 
     @rule(later=st.integers(0, 3 * DAY))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import IN_FILE, file_unneeded
@@ -40,16 +40,6 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
     for remark in remarks:
         refresh_remarks(db, remark)
     return Removal(removed)
-
-
-def remove_author(db: sqlite3.Connection, author: AuthorId, *, keep_standing: bool) -> Removal:
-    """Delete what is held of an author; what was retracted stays retracted."""
-    condition = " AND period <> 0" if keep_standing else ""
-    rows = db.execute(f"SELECT rowid FROM record WHERE author = ? AND wire{condition}", (author,))  # noqa: S608
-    removal = remove_records(db, [row for (row,) in rows.fetchall()])
-    if not keep_standing:
-        db.execute("DELETE FROM device WHERE author = ?", (author,))
-    return removal
 
 
 def remove_expired(db: sqlite3.Connection, *, now: int, limit: int) -> Removal:

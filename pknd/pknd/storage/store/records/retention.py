@@ -10,7 +10,7 @@ from pkn_protocol.trust.quotas import Quota, QuotaEntry
 from pkn_protocol.trust.quotas import floor_of as lowest_that_fits
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.floors import Floor, forget_below
-from pknd.storage.store.records.removal import drop_payload, remove_author
+from pknd.storage.store.records.removal import drop_payload
 
 BEYOND_HORIZON = 4
 """The distance that strangers count as: farther than anybody within the horizon."""
@@ -31,6 +31,8 @@ class Stranger:
     author: AuthorId
     seen: int
     bytes: int
+    is_involved: bool
+    """They sealed something for the user, or a known person wrote on or linked to an item of theirs."""
 
 
 def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
@@ -61,8 +63,10 @@ def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
     return int(records.fetchone()[0]) + int(blocks.fetchone()[0])
 
 
-def strangers(db: sqlite3.Connection, near: Collection[AuthorId]) -> list[Stranger]:
-    """Everybody who is not `near` and has records here, longest unseen first.
+def strangers(
+    db: sqlite3.Connection, known: Collection[AuthorId], marks: Mapping[AuthorId, int]
+) -> list[Stranger]:
+    """Everybody who is not `known` and has records or bytes of `marks` here, in the order in which they go.
 
     A remark that somebody passes on counts for that person, not for its author.
     """
@@ -70,20 +74,26 @@ def strangers(db: sqlite3.Connection, near: Collection[AuthorId]) -> list[Strang
         "SELECT author, max(received), sum(length(block)),"
         " coalesce((SELECT max(last_seen) FROM peer WHERE peer.author = record.author), 0)"
         " FROM record WHERE wire GROUP BY author"
-    ).fetchall()
+    )
+    held = {author: (max(received, met), size) for author, received, size, met in rows}
     found = [
-        Stranger(AuthorId(author), max(received, met), size)
-        for author, received, size, met in rows
-        if author not in near
+        Stranger(author, seen, size + marks.get(author, 0), _is_involved(db, author, known))
+        for author, (seen, size) in (dict.fromkeys(marks, (0, 0)) | held).items()
+        if author not in known
     ]
-    return sorted(found, key=lambda stranger: (stranger.seen, stranger.author))
+    return sorted(found, key=lambda stranger: (stranger.is_involved, stranger.seen, stranger.author))
 
 
-def forget_author(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete all that is held of an author, so that met again they begin anew; how many records went."""
-    removal = remove_author(db, author, keep_standing=False)
-    db.execute("DELETE FROM floor WHERE author = ?", (author,))
-    return removal.records
+def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[AuthorId]) -> bool:
+    if db.execute("SELECT 1 FROM record WHERE author = ? AND NOT wire LIMIT 1", (author,)).fetchone():
+        return True
+    rows = db.execute(
+        "WITH theirs AS (SELECT item FROM record WHERE author = ?)"
+        " SELECT author FROM record WHERE item IN theirs"
+        " UNION SELECT author FROM link JOIN record ON record.rowid = link.record WHERE target IN theirs",
+        (author,),
+    ).fetchall()
+    return any(other in known for (other,) in rows)
 
 
 def drop_payloads(

@@ -7,7 +7,8 @@ import sqlite3
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch, SelfState
-from pknd.storage.store.records.removal import remove_author
+from pknd.storage.store.records.forgetting import forget_blocked
+from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of
 
 
@@ -15,6 +16,8 @@ def take_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust: 
     """Think of a person as the user does elsewhere; the petname stays."""
     if person == me:
         return
+    if trust == BLOCKED:
+        note_acquaintances(db, acquaintances(db, me))
     changed = db.execute(
         "INSERT INTO person (author, trust, since) VALUES (?1, ?2, ?3)"
         " ON CONFLICT (author) DO UPDATE SET trust = ?2, since = ?3 WHERE (trust, since) <> (?2, ?3)",
@@ -24,7 +27,7 @@ def take_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust: 
         # Also if they were never trusted here: the other device may have given them this device's key.
         end_epoch(db, me, TRUSTED)
     if changed and trust == BLOCKED:
-        remove_author(db, person, keep_standing=True)
+        forget_blocked(db, person)
 
 
 def take_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> bool:

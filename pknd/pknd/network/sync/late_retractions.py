@@ -1,0 +1,77 @@
+"""Retractions for people who are out of a named circle and compare none of its records (SPEC, Circles)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing
+from functools import partial
+from itertools import islice
+
+from pkn_protocol.channel.messages import Grants
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError, decode_record
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record, Sealed
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.sync.upload import in_parts
+from pknd.network.sync.connection import PeerConnection
+from pknd.social.trust.former_readers import DELETING_KINDS, key_holders
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.social.circles import Epoch
+from pknd.storage.store.store import Store
+
+MOST_SENT = 20_000
+"""The newest ones. Nothing tells which of them the peer has, so each connection carries them again."""
+_PAUSE_SECONDS = 0.25
+"""Between two messages, which keeps them within the peer's budget."""
+
+
+async def send_late_retractions(
+    store: Store, peer: PeerConnection, has_proven: Callable[[bytes], bool]
+) -> None:
+    """Send the retractions under keys that the peer once got and does not prove, while it is connected."""
+    author = peer.link.peer.author
+    sent: set[Cid] = set()
+    await peer.proofs_heard.wait()
+    while True:
+        peer.retractions_due.clear()
+        holders = await store.read(key_holders)
+        tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
+        if tags:
+            sent, blocks = await store.read(partial(_unsent, tags=tags, sent=sent))
+            for part in in_parts(blocks):
+                await peer.link.send(Grants(part))
+                await asyncio.sleep(_PAUSE_SECONDS)
+        await peer.retractions_due.wait()
+        await asyncio.sleep(_PAUSE_SECONDS)
+
+
+def sealed_of(blocks: Sequence[bytes]) -> list[bytes]:
+    """Pick the sealed records of a `grants` message; none if it has an invalid block."""
+    try:
+        return [block for block in blocks if isinstance(decode_record(block).body, Sealed)]
+    except (RecordError, BadEncoding):
+        # The taker of its grants has logged that.
+        return []
+
+
+def is_late_retraction(view: PeopleView, epochs: Mapping[bytes, Epoch], tag: bytes, inner: Record) -> bool:
+    """Tell whether a sealed record takes something back in a named circle that the user is out of."""
+    circle = epochs[tag].circle if tag in epochs else ""
+    is_out = name_in(circle) is not None and circle not in view.circles
+    return is_out and inner.kind in DELETING_KINDS and inner.audience == circle
+
+
+def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> tuple[set[Cid], list[bytes]]:
+    rows = db.execute(
+        "SELECT outside.id, outside.scope, outside.block FROM record AS opened"  # noqa: S608
+        " CROSS JOIN record AS outside ON outside.inner = opened.rowid"
+        f" WHERE opened.kind IN ({','.join('?' * len(DELETING_KINDS))}) AND outside.wire"
+        " ORDER BY outside.received DESC",
+        DELETING_KINDS,
+    )
+    with closing(rows):
+        found = dict(islice(((cid, block) for cid, tag, block in rows if tag in tags), MOST_SENT))
+    return set(found), [block for cid, block in found.items() if cid not in sent]

@@ -1,0 +1,113 @@
+"""Each author's share of the disk, and a pause for those who exceed a cap (SPEC, Trust)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.status import Alert, LogLevel
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.trust.quotas import Caps, Quota, close_cap, distant_cap, member_quota, stranger_quota
+from pknd.base import log
+from pknd.network.sync.strangers import MOST_STRANGERS, StrangersMet
+from pknd.social.trust.view import CurrentView
+
+PAUSE_MS = 3_600_000
+"""After it one comparison brings what fits, such as the removal of a thief."""
+STRANGER_PAUSE_MS = 24 * PAUSE_MS
+
+
+class Shares:
+    """Quotas and caps by the current view of people.
+
+    A paused author is not wanted. Records that are merely dropped would be fetched after each comparison, and
+    thousands of refusals close a connection.
+    """
+
+    def __init__(self, people: CurrentView, max_disk: Callable[[], int], now: Callable[[], int]) -> None:
+        self.strangers = StrangersMet()
+        self._people = people
+        self._max_disk = max_disk
+        self._now = now
+        self._paused: dict[AuthorId, tuple[int, object]] = {}
+        """The start of each pause, and the circumstances whose change ends it."""
+
+    def quota(self, author: AuthorId) -> Quota | None:
+        """Return how much of an author's newest records is kept; None: nothing old makes room."""
+        view = self._people.view
+        return None if author == view.me or author in view.former else self._share(author)
+
+    def caps(self, author: AuthorId) -> Caps | None:
+        """Return the caps of an author; None for the user."""
+        view, max_disk = self._people.view, self._max_disk()
+        if author == view.me:
+            return None
+        if view.trust(author) is Trust.TRUSTED:
+            return Caps(close_cap(max_disk, max_disk=max_disk))
+        share = self._share(author).bytes
+        if author in view.former or self._is_member(author):
+            return Caps(close_cap(share, max_disk=max_disk), share if author in view.former else None)
+        return Caps(distant_cap(share, len(view.quotas) + len(self.strangers), max_disk=max_disk))
+
+    def pause(self, authors: Collection[AuthorId]) -> bool:
+        """Stop wanting authors who exceeded a cap; whether one of them was wanted until now."""
+        new = [author for author in authors if author not in self._paused]
+        for author in new:
+            self._paused[author] = (self._now(), self._circumstances(author))
+            log.event("sync.author_paused", LogLevel.WARNING, author=did_key(author))
+        while len(self._paused) > MOST_STRANGERS:
+            del self._paused[next(iter(self._paused))]
+        return bool(new)
+
+    @property
+    def paused(self) -> frozenset[AuthorId]:
+        return frozenset(self._paused)
+
+    def end_pauses(self) -> bool:
+        """End the pauses that are over; whether there was one."""
+        over = [author for author in self._paused if self._is_over(author)]
+        for author in over:
+            del self._paused[author]
+        return bool(over)
+
+    async def alerts(self) -> list[Alert]:
+        """Name the paused people whom the user deals with."""
+        view = self._people.view
+        more = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
+        return [
+            Alert(
+                "share-full",
+                f"{view.name(one)[0]} has filled their share of your disk,"
+                " so their items come late or not at all",
+                Notice("block them, or allow more room", more),
+            )
+            for one in self._paused
+            if view.trust(one) is Trust.TRUSTED or self._is_member(one)
+        ]
+
+    def _is_over(self, author: AuthorId) -> bool:
+        began, circumstances = self._paused[author]
+        is_near = author in self._people.view.distances or self._is_member(author)
+        lasts = 0 <= self._now() - began < (PAUSE_MS if is_near else STRANGER_PAUSE_MS)
+        return not lasts or circumstances != self._circumstances(author)
+
+    def _circumstances(self, author: AuthorId) -> object:
+        view = self._people.view
+        removed = sum(owner == author for owner, _ in view.removed)
+        return view.trust(author), self._is_member(author), self._max_disk(), removed
+
+    def _is_member(self, author: AuthorId) -> bool:
+        view = self._people.view
+        is_listed = any(author in circle.people for circle in view.circles.values())
+        return is_listed and view.trust(author) is not Trust.BLOCKED
+
+    def _share(self, author: AuthorId) -> Quota:
+        view, max_disk = self._people.view, self._max_disk()
+        found = [view.quotas[author]] if author in view.quotas else []
+        if author in view.former:
+            found.append(member_quota(len(view.former), max_disk=max_disk))
+        elif not found and self._is_member(author):
+            found.append(member_quota(len(view.companions), max_disk=max_disk))
+        stranger = stranger_quota(len(self.strangers), max_disk=max_disk)
+        return max(found, key=lambda quota: quota.bytes, default=stranger)

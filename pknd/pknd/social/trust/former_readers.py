@@ -1,0 +1,108 @@
+"""People who could read an item and are no longer in its audience, and retractions that they can open."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection
+
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.circles import only_member, seal_record
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import name_in, named_circles
+from pknd.social.trust.circles import PRIVATE, TRUSTED, granted_devices
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
+from pknd.storage.store.social.acquaintances import acquaintances
+from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.people import author_of
+
+DELETING_KINDS = ("retraction",)
+"""Kinds of records that former readers still get. They name ids, and have no text."""
+
+
+def ingest_own(
+    db: sqlite3.Connection, env: Environment, record: Record, wire: Record, *, near: Collection[AuthorId]
+) -> tuple[Outcome, list[Record]]:
+    """Store an own record in its envelope `wire`; return the outcome and the records that travel.
+
+    A sealed retraction is also sealed under each earlier key of what it deletes.
+    """
+    inner, now = None if wire is record else record, env.now()
+    copies = []
+    if record.kind in DELETING_KINDS and record.audience not in (None, PRIVATE):
+        for tag in sorted(_scopes(db, record.item_id, record.audience).keys() - {scope_of(wire)}):
+            epoch = epoch_of(db, tag)
+            if epoch is not None and (epoch.author == record.author or name_in(epoch.circle) is not None):
+                nonce = env.random_bytes(NONCE_BYTES)
+                copies.append(seal_record(record, epoch=epoch.key, key=env.keys.device_key, nonce=nonce))
+    outcome = ingest(db, wire, now=now, inner=inner, near=near)
+    added = [one for one in copies if ingest(db, one, now=now, inner=record).status is Status.ADDED]
+    return outcome, [wire, *added]
+
+
+def key_holders(db: sqlite3.Connection) -> dict[bytes, set[AuthorId]]:
+    """Find all who were ever entitled to each epoch of the named circles, by its tag."""
+    known = rosters(db)
+    circles = named_circles(known)
+    spans: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
+    for roster in known:
+        for person, first in {**roster.members, roster.owner: 0}.items():
+            spans[roster.circle, max(first, roster.start), roster.number].add(person)
+    holders: dict[bytes, set[AuthorId]] = defaultdict(set)
+    for (circle, first, last), people in spans.items():
+        for tag, number in circles[circle].epochs.items():
+            if first <= number <= last:
+                holders[tag] |= people
+    return holders
+
+
+def former_readers(
+    db: sqlite3.Connection, view: PeopleView, items: Collection[tuple[Cid, str | None]]
+) -> dict[AuthorId, bool]:
+    """Find the former readers of (item, audience) pairs, and whether a retraction can reach them."""
+    sealed: dict[str, dict[bytes, int]] = defaultdict(dict)
+    for item, audience in items:
+        if audience is not None and audience != PRIVATE:
+            for tag, time in _scopes(db, item, audience).items():
+                sealed[audience][tag] = min(time, sealed[audience].get(tag, time))
+    found: set[AuthorId] = set()
+    cut_off = set(view.blocked)
+    for audience, scopes in sealed.items():
+        if audience == TRUSTED:
+            ever = _once_trusted(db, view.me, scopes, since=min(scopes.values()))
+        elif (member := only_member(audience)) is not None:
+            ever = {member}
+        else:
+            holders = key_holders(db)
+            ever = {person for tag in scopes for person in holders[tag]}
+            if audience not in view.circles and (circle := named_circles(rosters(db)).get(audience)):
+                # Members take nothing of the circle from somebody who is out of it.
+                cut_off |= circle.people
+        found |= ever - (view.readers(audience) - view.blocked)
+    return {person: person not in cut_off for person in found - {view.me}}
+
+
+def _once_trusted(
+    db: sqlite3.Connection, me: AuthorId, tags: Collection[bytes], *, since: int
+) -> set[AuthorId]:
+    """Find those who got one of these keys or a later one, here or from another device."""
+    later = db.execute(
+        "SELECT tag FROM epoch WHERE author = ? AND circle = ? AND made >= ?", (me, TRUSTED, since)
+    )
+    devices = {one for tag in {*tags, *(tag for (tag,) in later)} for one in granted_devices(db, tag)}
+    changed = {one for (one,) in db.execute("SELECT author FROM person WHERE since >= ?", (since,))}
+    return {one for device in devices if (one := author_of(db, device))} | changed & acquaintances(db, me)
+
+
+def _scopes(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:
+    """Find the tags under which an item or remark is sealed, each with the time of its first record."""
+    return dict(
+        db.execute(
+            "SELECT scope, min(time) FROM record WHERE audience = ?2 AND (item = ?1 OR id = ?1"
+            " OR rowid IN (SELECT record FROM replaced WHERE old = ?1)) GROUP BY scope",
+            (item, audience),
+        )
+    )

@@ -1,0 +1,103 @@
+"""Caps on the records that no floor removes (SPEC, Trust, Caps).
+
+Deleting such a record could undo a removal. So held ones stay, and those beyond a cap are not stored.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from functools import cache
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Retraction, Vouch
+from pkn_protocol.trust.quotas import Caps
+from pknd.storage.store.records.removed_devices import removed_at
+
+_RESERVE = 2
+"""Records that take something back may fill so many times the cap of their kind."""
+_KEY_BYTES = 4096
+"""Weight of an epoch's key. It is small on disk, but costs a proof on every connection."""
+_LEAST_KEYS = 128
+
+_OF_KIND = "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
+_HELD = {
+    "removal": "SELECT total(length(block)) FROM device_retraction AS said JOIN device USING (author, device)"
+    " JOIN record ON record.rowid = said.record WHERE said.author = :author",
+    "other removal": "SELECT total(length(block)) FROM record WHERE author = :author AND kind = 'retraction'"
+    " AND (NOT understood OR rowid IN (SELECT record FROM device_retraction))",
+    "work": "SELECT total(bytes) FROM period_sum WHERE author = :author AND period <> 0",
+}
+
+
+class CapCheck:
+    """Count of one transaction. `exceeded` has the authors of records that found no room."""
+
+    def __init__(self, db: sqlite3.Connection, caps: Callable[[AuthorId], Caps | None]) -> None:
+        self.exceeded: set[AuthorId] = set()
+        self._db = db
+        self._caps = cache(caps)
+        self._held: dict[tuple[AuthorId, str], int] = {}
+        self._excepted: set[tuple[AuthorId, bytes | None]] = set()
+
+    def admits(self, record: Record, inner: Record | None = None) -> bool:
+        """Tell whether a record may be stored, and count it if so."""
+        caps = self._caps(record.author)
+        if caps is None:
+            return True
+        kind = self._kind(record)
+        cap = caps.work if kind == "work" else caps.each_kind
+        if cap is None or self._exists("record WHERE id = ?", record.id):
+            return True
+        key = (record.author, kind)
+        if key not in self._held:
+            held = self._db.execute(_HELD.get(kind, _OF_KIND), {"author": record.author, "kind": kind})
+            self._held[key] = int(held.fetchone()[0])
+        total = self._held[key] + len(record.block)
+        if total > cap and not self._is_exception(inner or record, kind, in_reserve=total <= _RESERVE * cap):
+            self.exceeded.add(record.author)
+            return False
+        self._held[key] = total
+        return True
+
+    def admits_keys(self, author: AuthorId) -> bool:
+        """Tell whether more epoch keys of an author may be stored."""
+        caps = self._caps(author)
+        held: int = self._db.execute("SELECT count(*) FROM epoch WHERE author = ?", (author,)).fetchone()[0]
+        return caps is None or held < max(_LEAST_KEYS, caps.each_kind // _KEY_BYTES)
+
+    def _kind(self, record: Record) -> str:
+        """Each kind has its own cap, so that a thief's flood leaves room for the removal."""
+        if isinstance(record.body, DeviceRetraction):
+            is_known = self._exists(
+                "device WHERE device = ? AND author = ?", record.body.device, record.author
+            )
+            return "removal" if is_known and record.understood else "other removal"
+        return record.kind if record.is_standing or isinstance(record.body, Grant) else "work"
+
+    def _is_exception(self, record: Record, kind: str, *, in_reserve: bool) -> bool:
+        """Tell whether a record beyond its cap takes back something that is held."""
+        body, author = record.body, record.author
+        if not record.understood:
+            return False
+        if isinstance(body, DeviceRetraction):
+            is_first = removed_at(self._db, author, body.device) is None
+            return kind == "removal" and is_first and self._once(author, body.device)
+        if isinstance(body, Retraction) and (in_reserve or kind == "work"):
+            deletes = self._exists(
+                "record WHERE (item = ?1 OR id = ?1)"
+                " AND +author = ?2 AND kind <> 'retraction'"
+                " AND NOT EXISTS (SELECT 1 FROM retracted WHERE item = ?1 AND author = ?2)",
+                record.item,
+                author,
+            )
+            return deletes and self._once(author, record.item)
+        return in_reserve and isinstance(body, Vouch) and not body.vouched
+
+    def _once(self, author: AuthorId, target: bytes | None) -> bool:
+        is_new = (author, target) not in self._excepted
+        self._excepted.add((author, target))
+        return is_new
+
+    def _exists(self, rows: str, *values: object) -> bool:
+        return self._db.execute(f"SELECT 1 FROM {rows} LIMIT 1", values).fetchone() is not None  # noqa: S608

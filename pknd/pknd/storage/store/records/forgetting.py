@@ -1,0 +1,98 @@
+"""Deletion of all that is held of one author: a blocked person, or a stranger (SPEC, On disk, Room)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.trust.quotas import STRANGER_RECORDS
+from pknd.storage.store.records.removal import remove_records
+
+MARK_BYTES = 100
+"""Size of a row that says that something was retracted."""
+_KEPT_DEVICES = 32
+"""Twice the devices that a person can have at a time."""
+_DEVICES = (
+    "SELECT record.rowid AS row, device FROM device JOIN record ON record.id = device.record"
+    " WHERE device.author = ?1 ORDER BY row LIMIT ?2"
+)
+
+
+def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
+    """Delete a blocked person's records; how many went."""
+    rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
+    return remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+
+
+def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
+    """Delete a blocked person's standing records, except removals and what the list of people shows."""
+    kept = _removals(db, author) | {row for row, _ in db.execute(_DEVICES, (author, 1))}
+    rows = db.execute(
+        "SELECT rowid, max(time) FROM record WHERE kind = 'profile' AND author = ?1"
+        " UNION SELECT rowid, time FROM record WHERE author = ?1 AND period <> 0",
+        (author,),
+    )
+    return _forget(db, author, kept.union(row for row, _ in rows), marks=STRANGER_RECORDS)
+
+
+def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -> int:
+    """Delete a stranger's records, so that met again they begin anew; how many went.
+
+    Removed devices and retracted items stay so, unless the stranger goes `wholly`.
+    """
+    db.execute("DELETE FROM floor WHERE author = ?", (author,))
+    if wholly:
+        return _forget(db, author, set(), marks=0)
+    return _forget(db, author, _removals(db, author), marks=STRANGER_RECORDS)
+
+
+def bytes_of_marks(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """Measure the rows that each author's retractions have left."""
+    rows = db.execute(
+        "SELECT author, sum(1 + (SELECT count(*) FROM retracted_record AS deleted"
+        " WHERE deleted.retraction = retracted.retraction)) FROM retracted GROUP BY author"
+    )
+    return {author: count * MARK_BYTES for author, count in rows}
+
+
+def trim_marks(db: sqlite3.Connection, author: AuthorId, *, most: int = STRANGER_RECORDS) -> None:
+    """Delete the ids of versions that an author retracted, and the marks of retractions that are not held.
+
+    Up to `most` marks stay, those of items that were once here.
+    """
+    db.execute(
+        "DELETE FROM retracted_record"
+        " WHERE retraction IN (SELECT retraction FROM retracted WHERE author = ?)",
+        (author,),
+    )
+    db.execute(
+        "DELETE FROM retracted WHERE author = ?1 AND NOT EXISTS (SELECT 1 FROM record WHERE id = retraction)"
+        " AND item NOT IN (SELECT item FROM retracted WHERE author = ?1 AND owner LIMIT ?2)",
+        (author, most),
+    )
+
+
+def _removals(db: sqlite3.Connection, author: AuthorId) -> set[int]:
+    """Find the rows that shut out removed devices: each one's record, and its smallest retraction."""
+    rows = db.execute(
+        f"SELECT known.row, said.record, min(length(block)) FROM ({_DEVICES}) AS known"  # noqa: S608
+        " JOIN device_retraction AS said ON said.author = ?1 AND said.device = known.device"
+        " JOIN record ON record.rowid = said.record GROUP BY known.row",
+        (author, _KEPT_DEVICES),
+    )
+    return {row for device, removal, _ in rows for row in (device, removal)}
+
+
+def _forget(db: sqlite3.Connection, author: AuthorId, kept: set[int], *, marks: int) -> int:
+    rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire", (author,)).fetchall()
+    removal = remove_records(db, [row for (row,) in rows if row not in kept])
+    db.execute(
+        "DELETE FROM device WHERE author = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = device.record)",
+        (author,),
+    )
+    db.execute(
+        "DELETE FROM epoch WHERE author = ? AND NOT EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag)",
+        (author,),
+    )
+    trim_marks(db, author, most=marks)
+    return removal.records

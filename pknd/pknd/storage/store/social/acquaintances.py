@@ -1,0 +1,36 @@
+"""People whom the user has chosen to deal with, now or earlier. Their work is never forgotten."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.recovery import BLOCKED
+from pknd.storage.store.settings import put_setting
+from pknd.storage.store.social.circles import choices_of_circles, circles_of, rosters
+
+_NOTED = "acquaintance:"
+"""Settings that name acquaintances of whom nothing else may tell."""
+
+
+def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
+    """Find everybody whom the user ever trusted, wrote to, took a bundle from or shared a circle with.
+
+    Each follows from an act of the user or of a circle's owner, so strangers cannot make themselves one.
+    """
+    found = {one for (one,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
+    owners, chosen = found | {me}, choices_of_circles(db)
+    for roster in rosters(db):
+        if roster.owner in owners or roster.circle in chosen:
+            found |= {roster.owner, *roster.members}
+    found.update(filter(None, map(only_member, circles_of(db, me))))
+    noted = db.execute("SELECT value FROM setting WHERE key GLOB ?", (_NOTED + "*",))
+    return found.union(one for (one,) in noted) - {me}
+
+
+def note_acquaintances(db: sqlite3.Connection, people: Iterable[AuthorId]) -> None:
+    """Make people acquaintances for good."""
+    for person in people:
+        put_setting(db, _NOTED + person.hex(), person)

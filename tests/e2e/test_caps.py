@@ -1,0 +1,116 @@
+"""A person who writes more retractions, devices, profiles, vouches and grants than a neighbour keeps."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from pkn_protocol.records.codec import countersign_device, sign_record
+from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, record_cid
+from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile, Record, Retraction, Vouch
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.sync.agreement import MOST_REFUSED
+from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
+from pknd.storage.store.records.ingest import ingest
+from tests.e2e.inside import Inside, until
+from tests.e2e.machines import key, meet
+from tests.e2e.test_not_for_others import titles
+from tests.e2e.test_stolen_machine import note, until_titles
+from tests.e2e.test_upkeep import keep_up, rows
+from tests.pknd.storage.store.people import NOW, Person
+
+
+def removal(person: Person, device: Ed25519Key) -> Record:
+    body = DeviceRetraction(DeviceId(device.public))
+    return sign_record(author=person.author, key=person.key, time=NOW, kind="retraction", body=body)
+
+
+def of_each_kind(person: Person) -> Iterator[Record]:
+    padding = {"padding": os.urandom(12_000)}
+    device, other = (Ed25519Key.from_seed(os.urandom(32)) for _ in range(2))
+    yield person.record("retraction", Retraction(), item=record_cid(os.urandom(32)), extra=padding)
+    yield person.record("profile", Profile("Bruno"), extra=padding)
+    yield person.record("vouch", Vouch(AuthorId(other.public)), extra=padding)
+    yield person.record("grant", Grant(os.urandom(16), bytes(32), (bytes(80),) * 8), extra=padding)
+    joined = Device(DeviceId(device.public), "Laptop", countersign_device(person.author, device, NOW))
+    for kind, body in (("device", joined), ("retraction", DeviceRetraction(DeviceId(other.public)))):
+        yield sign_record(author=person.author, key=person.key, time=NOW, kind=kind, body=body, extra=padding)
+
+
+def held(person: Inside, author: AuthorId) -> dict[str, int]:
+    query = "SELECT kind, sum(length(block)) FROM record WHERE author = ? GROUP BY kind"
+    return person.env.store.read_now(lambda db: dict(db.execute(query, (author,))))
+
+
+async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
+    async with anna.running() as a:
+
+        async def take(records: Sequence[Record]) -> None:
+            await a.sync.take_packed([one.block for one in records], bruno.author)
+
+        await anna.config.set("max_disk", "16MiB")
+        await a.people.trust(did_key(bruno.author), petname="Bruno")
+        regretted = bruno.note("Regretted")
+        await take([bruno.device_record(), regretted, bruno.note("Forged")])
+        for _ in range(3):
+            await take([one for _ in range(25) for one in of_each_kind(bruno)])
+        await take([bruno.retraction(record_cid(os.urandom(32))) for _ in range(100)])
+        sizes = held(anna, bruno.author)
+        assert sizes.pop("retraction") <= 2 * SMALL_CAP_BYTES
+        assert max(sizes.values()) <= SMALL_CAP_BYTES
+        await take([bruno.retraction(regretted.id)])
+        assert titles(anna) == {"Forged"}
+        await take([removal(bruno, bruno.device)])
+        assert titles(anna) == set()
+
+        await a.people.block("Bruno")
+        await keep_up(anna, 366)
+        assert sum(held(anna, bruno.author).values()) < 16_000
+        await a.people.unblock("Bruno")
+        await take([bruno.note("Forged")])
+        assert titles(anna) == set()
+
+
+async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_trusted(tmp_path: Path) -> None:
+    anna, bruno, many = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), MOST_REFUSED + 1500
+    async with anna.running() as a, bruno.running():
+        keys, now = bruno.env.keys, bruno.now()
+
+        def retract_much(db: sqlite3.Connection) -> None:
+            for _ in range(many):
+                item = record_cid(os.urandom(32))
+                ingest(
+                    db,
+                    sign_record(
+                        author=keys.author,
+                        key=keys.device_key,
+                        time=now,
+                        kind="retraction",
+                        body=Retraction(),
+                        item=item,
+                    ),
+                    now=now,
+                )
+
+        await bruno.env.store.write(retract_much)
+        await anna.config.set("max_disk", "16MiB")
+        await meet(anna, bruno)
+        await until("the pause", lambda: bool(a.sync.shares.paused) and not a.sync.progress().known)
+        connection = a.sync.peers()[keys.device]
+        await note(anna, "Still heard", "public")
+        await until_titles({"Still heard"}, bruno)
+        assert held(anna, keys.author)["retraction"] <= SMALL_CAP_BYTES
+        assert a.sync.records(keys.device)[0] < many + 100
+
+        await anna.config.unset("max_disk")
+        await a.people.trust(key(bruno), petname="Bruno")
+        await note(bruno, "Welcome", "public")
+        await until_titles({"Still heard", "Welcome"}, anna)
+        assert a.sync.peers()[keys.device] is connection
+
+        await a.people.block("Bruno")
+        assert held(anna, keys.author).keys() == {"device", "profile"}
+        assert rows(anna, "SELECT 1 FROM retracted") == set()

@@ -1,0 +1,107 @@
+"""The upkeep a month and a year after people have parted."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.ids import did_key
+from pkn_protocol.trust.quotas import STRANGER_RECORDS
+from pknd.loops import Upkeep
+from tests.e2e.inside import Inside, until
+from tests.e2e.machines import befriend, key, meet, until_read
+from tests.e2e.test_not_for_others import titles
+from tests.e2e.test_stolen_machine import note, until_titles
+from tests.pknd.storage.store.people import Person
+
+DAY = 24 * 3_600_000
+
+
+def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]:
+    return person.env.store.read_now(lambda db: set(db.execute(query, values)))
+
+
+def holdings(person: Inside) -> set[tuple[object, ...]]:
+    return rows(
+        person,
+        "SELECT kind, id, head FROM record WHERE kind <> 'recovery' UNION SELECT 'block', cid, 0 FROM block"
+        " UNION SELECT 'device', device, 0 FROM device UNION SELECT 'key', tag, 0 FROM epoch"
+        " UNION SELECT 'peer', device, 0 FROM peer",
+    )
+
+
+async def keep_up(person: Inside, days: int) -> None:
+    person.offset, daemon = days * DAY, person.daemon
+    await daemon.people.refresh()
+    await Upkeep(
+        person.env, daemon.people, daemon.recovery, daemon.retention, daemon.dialer, daemon.candidates
+    ).once()
+
+
+async def expect_nothing_lost(*people: Inside) -> None:
+    for person in people:
+        async with person.running():
+            before = holdings(person)
+            for days in (31, 366):
+                await keep_up(person, days)
+                assert before - holdings(person) == set(), f"{person.name} after {days} days"
+
+
+@pytest.mark.parametrize("parting", ["remove", "leave", "delete"])
+async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, tmp_path: Path) -> None:
+    anna, bruno, xenia = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Xenia"))
+    async with anna.running() as a, bruno.running() as b, xenia.running() as x:
+        await befriend(anna, bruno)
+        await befriend(anna, xenia)
+        await a.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await until("the circle", lambda: bool(b.people.view.circles and x.people.view.circles))
+        page = await b.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
+        await until_read(xenia, "Plan")
+        await x.remarks.comment(page.id, CommentRequest("Beans too."))
+        await x.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        await note(xenia, "Minutes", "team")
+        await until_read(bruno, "Our plan", "Minutes")
+        if parting == "remove":
+            await a.circles.remove("team", CircleRequest(("Xenia",)))
+            await until("Bruno to learn it", lambda: not b.people.view.companions)
+        else:
+            await (x.circles.leave if parting == "leave" else a.circles.delete)("team")
+        await until("Xenia to be out", lambda: not x.people.view.circles)
+        await a.people.untrust("Xenia")
+        await x.people.untrust("Anna")
+    await expect_nothing_lost(anna, bruno, xenia)
+
+
+async def test_a_letter_a_bundle_and_a_commented_item_stay_and_a_passer_by_goes(tmp_path: Path) -> None:
+    anna, packer = Inside("Anna", tmp_path), Person("Packer")
+    async with anna.running() as a:
+        for title, audience in (("Letter", key(anna)), ("Commented", "public"), ("Passing", "public")):
+            stranger = Inside(title, tmp_path)
+            async with stranger.running():
+                await meet(stranger, anna)
+                item = await note(stranger, title, audience)
+                await until(title, lambda title=title: title in titles(anna))  # type: ignore[misc]
+            if title == "Commented":
+                await a.remarks.comment(item, CommentRequest("Good."))
+        await a.sync.take_packed([packer.device_record().block, packer.note("Packed").block], packer.author)
+        await until("all to leave", lambda: not a.network.authors())
+        for days in (31, 366):
+            await keep_up(anna, days)
+            await until_titles({"Letter", "Commented", "Packed"}, anna)
+
+
+async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
+    notes = [bruno.note(f"Note {number}").block for number in range(STRANGER_RECORDS + 10)]
+    async with anna.running() as a:
+        await a.people.trust(did_key(bruno.author), petname=None)
+        await a.sync.take_packed([bruno.device_record().block, *notes[1:]], bruno.author)
+        await a.people.untrust(did_key(bruno.author))
+        await keep_up(anna, 366)
+        await a.sync.take_packed(notes[:1], bruno.author)
+        assert rows(anna, "SELECT count(*) FROM document") == {(len(notes),)}
