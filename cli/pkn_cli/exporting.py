@@ -58,6 +58,7 @@ def export_folder(
             f"{count(summary.items, 'item')} in {harmless(folder)}: {summary.written} written, "
             f"{summary.unchanged} unchanged{removed}"
         )
+    _name(app, summary.last_copies)
     finish_export(app, [*summary.kept, *summary.missing])
     return summary.items
 
@@ -68,9 +69,18 @@ def finish_export(app: App, left_out: Sequence[FileNote]) -> None:
     Raises:
         AlreadyTold: there is something.
     """
-    for one in left_out[:_MOST_SAID]:
-        app.note(f"pkn: {one.path}: {one.note}")
-    if len(left_out) > _MOST_SAID:
-        app.note(f"pkn: and {len(left_out) - _MOST_SAID} more like this")
+    _name(app, left_out)
     if left_out:
         raise AlreadyTold(f"{count(len(left_out), 'item')} could not be exported", "export again after that")
+
+
+def tell_of_earlier(app: App, path: str | None) -> None:
+    if path is not None:
+        app.note(f"the earlier file may have what this machine lacks, so it is kept as {path}")
+
+
+def _name(app: App, files: Sequence[FileNote]) -> None:
+    for one in files[:_MOST_SAID]:
+        app.note(f"pkn: {one.path}: {one.note}")
+    if len(files) > _MOST_SAID:
+        app.note(f"pkn: and {len(files) - _MOST_SAID} more like this")

@@ -15,6 +15,8 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.saving_home import run_backup
 
+_MOST_NAMED = 10
+
 
 @command(
     "backup",
@@ -35,7 +37,8 @@ def backup(
 
     Your 24 recovery words open it (pkn identity recovery-words), or a passphrase if you have set one. The
     command asks no question, so a timer can run it, and your daemon can keep running. It replaces FILE only
-    after it has read back the new backup.
+    after it has read back the new backup. A backup that lacks files leaves FILE as it is, and lies beside it
+    with "incomplete" in its name.
     """
     if set_passphrase or no_passphrase:
         _change_passphrase(app, "" if no_passphrase else _asked_passphrase())
@@ -55,12 +58,16 @@ def backup(
         return
     if is_terminal(sys.stdout):
         saved = f"{count(int(done['items']), 'item')} of yours saved"
-        app.say(f"{saved}, {size(int(done['bytes']))}: {harmless(file)}")
+        app.say(f"{saved}, {size(int(done['bytes']))}: {harmless(done['file'])}")
     if done["lost"]:
         app.note(
             f"pkn: {count(int(done['lost']), 'item')} saved without the content: its file was changed "
             "or deleted"
         )
+    for name in done["lacking"][:_MOST_NAMED]:
+        app.note(f"pkn: the backup lacks {name}")
+    if done["earlier"]:
+        app.note(f"pkn: the new backup is {done['file']}; {done['earlier']} may hold more, so it is kept")
 
 
 def _change_passphrase(app: App, passphrase: str) -> None:

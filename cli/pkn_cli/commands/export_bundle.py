@@ -10,7 +10,7 @@ from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.exporting import finish_export, selection
+from pkn_cli.exporting import finish_export, selection, tell_of_earlier
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.reading import read
@@ -68,4 +68,5 @@ def export_bundle(
         )
         if to is None:
             app.note("it has public items alone; --to trusted adds those for the people you trust")
+    tell_of_earlier(app, summary.earlier)
     finish_export(app, summary.missing)

@@ -10,6 +10,7 @@ import click
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.exporting import tell_of_earlier
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -52,5 +53,6 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
         else ""
     )
     app.say(f"{count(done.entries, 'entry', 'entries')} in {harmless(file)}{media}")
+    tell_of_earlier(app, done.earlier)
     for title in done.missing:
         app.note(f"the content of '{title}' is missing: no connected machine has it")

@@ -70,6 +70,8 @@ def restore(app: App, file: str, yes: bool) -> None:
     app.say(f"{count(int(done['items']), 'item')} of yours restored, as of {made}")
     if done["aside"]:
         app.say(f"The earlier data is in {harmless(str(done['aside']))}")
+    if done["newer"]:
+        app.advise(f"There is a newer backup, which lacks some files: {done['newer']}")
     if done["trusted"]:
         app.advise(f"You trusted these people then, which may be out of date: {', '.join(done['trusted'])}")
     app.say(f"Next: {app.typed('up')} starts your daemon")

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import itertools
 import os
 from pathlib import Path
 
 # macOS: fsync(2) leaves the data in the drive's cache, and only this command empties it.
 _FULL_SYNC: int | None = getattr(fcntl, "F_FULLFSYNC", None)
+_STEM_BYTES = 200
+"""A name has at most 255 bytes."""
 
 
 def sync_file(descriptor: int) -> None:
@@ -38,3 +41,10 @@ def sync_path(path: Path) -> None:
         sync_file(descriptor)
     finally:
         os.close(descriptor)
+
+
+def set_aside(path: Path) -> Path:
+    """Rename `notes.car` to `notes.earlier-1.car`, or the next free number; return the new path."""
+    stem = os.fsencode(path.stem)[:_STEM_BYTES].decode("utf-8", "ignore")
+    names = (path.with_name(f"{stem}.earlier-{number}{path.suffix}") for number in itertools.count(1))
+    return path.rename(next(name for name in names if not os.path.lexists(name)))

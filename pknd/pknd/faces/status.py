@@ -54,7 +54,7 @@ class StatusReport:
         self._clocks = clocks
         self._backups = backups
         self._since = env.monotonic()
-        self._checks: list[tuple[Check, bool]] = []
+        self._checks: list[tuple[Check, bool]] = [(backups.alerts, False)]
 
     def add_check(self, check: Check, *, slow: bool = False) -> None:
         """Add a source of alerts. It runs for each status and first page; a `slow` one for doctor only."""

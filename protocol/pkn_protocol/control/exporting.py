@@ -35,9 +35,10 @@ class SiteRequest(ExportRequest):
 @dataclass(frozen=True, slots=True)
 class ExportSummary:
     """`items` were chosen; of their files so many were `written` or are `unchanged`. `removed` counts files
-    of items that are no longer here. `kept` are files that no export wrote, or that were changed since: they
+    of retracted or renamed items. `kept` are files that no export wrote, or that were changed since: they
     are not overwritten. `missing` are items without their content, since no connected machine has it; the
-    path is the item's title."""
+    path is the item's title. `last_copies` are files of earlier exports that stay, since this machine lacks
+    what they have."""
 
     path: str
     items: int
@@ -46,6 +47,7 @@ class ExportSummary:
     removed: int = 0
     kept: tuple[FileNote, ...] = ()
     missing: tuple[FileNote, ...] = ()
+    last_copies: tuple[FileNote, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,10 +69,12 @@ class BundleRequest:
 @dataclass(frozen=True, slots=True)
 class BundleWritten:
     """The file has so many `records`, about so many `items`, in `size` bytes. `missing` are items whose
-    content is not in it; the path is the item's title."""
+    content is not in it; the path is the item's title. `earlier` is the new path of the file that was
+    there, if it has something that this machine lacks."""
 
     path: str
     items: int
     records: int
     size: int
     missing: tuple[FileNote, ...] = ()
+    earlier: str | None = None

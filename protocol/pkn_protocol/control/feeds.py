@@ -150,13 +150,14 @@ class ExportFeedRequest:
 @dataclass(frozen=True, slots=True)
 class ExportedFeed:
     """`entries` of the feed, and `media` files beside it in `folder`. `missing` are titles of items whose
-    content could not be had."""
+    content could not be had. `earlier` is as in `BundleWritten`."""
 
     path: str
     entries: int
     media: int
     folder: str | None = None
     missing: tuple[str, ...] = ()
+    earlier: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -38,11 +38,21 @@ class NotedFields:
 
 @value_class
 class NotedFile:
-    """A file that an export wrote: the id of its item, and the SHA-256 of its bytes in hexadecimal."""
+    """A file that an export wrote: the id of its item, and the SHA-256 of its bytes in hexadecimal.
+
+    `version`, `author` and `expires` are those of its record. `aside`: another file has taken its place.
+    `private`: it has text that only this home holds. `original`: the user imported it, so it is theirs.
+    """
 
     item: str
     digest: str
     fields: NotedFields | None = None
+    version: str | None = None
+    author: str | None = None
+    expires: int | None = None
+    aside: bool = False
+    private: bool = False
+    original: bool = False
 
 
 @value_class

@@ -9,7 +9,6 @@ from dataclasses import replace
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.model import Item
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.comments import comments_in, without_comments
 from pknd.library.authoring.hidden import insertions_of, own_text

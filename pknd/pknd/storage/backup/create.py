@@ -15,9 +15,11 @@ from typing import IO
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
-from pknd.base.disk import drop_cached, sync_file, sync_path
+from pknd.base.disk import drop_cached, set_aside, sync_file, sync_path
 from pknd.base.errors import DomainError
+from pknd.storage.backup.completeness import incomplete_name, may_hold_more, note_lacking
 from pknd.storage.backup.envelope import OpeningReader, SealingWriter, read_header
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, known_author, read_backup_passphrase, read_device_key
@@ -26,6 +28,8 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
 from pknd.storage.store.engine.database import DATABASE_NAME, open_reader
+from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.social.people import device_block
 
 Progress = Callable[[int, int, str], None]
@@ -37,12 +41,15 @@ _OWN_FILE = 2
 @value_class
 class MadeBackup:
     """Summary of a new backup. `lost`: own contents that are no longer on this machine, as their files
-    changed."""
+    changed. `lacking` names the current items whose content is not in it. `earlier` is where a backup was
+    kept that this one did not replace."""
 
     file: str
     bytes: int
     items: int
     lost: int
+    lacking: tuple[str, ...] = ()
+    earlier: str | None = None
 
 
 def make_backup(
@@ -53,8 +60,11 @@ def make_backup(
     now: int,
     random_bytes: Callable[[int], bytes],
     progress: Progress,
+    marked: bool = False,
 ) -> MadeBackup:
     """Write a backup, read it back whole, and only then put it in the place of `target`. The daemon may run.
+
+    One that lacks contents gets another name if `target` exists, or if it is to be `marked` in any case.
 
     Raises:
         DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
@@ -99,12 +109,20 @@ def make_backup(
                 lambda done: progress(done, size, "checking")
             )
             items = _own_items(db, author)
+            lacking, rollback = _lacking(db, author, lost), last_rollback(db)
+        earlier = None
+        if lacking and (marked or target.exists()):
+            earlier, target = target if target.exists() else None, incomplete_name(target)
+        if may_hold_more(target, author, rollback, now=now):
+            earlier = set_aside(target)
         unfinished.replace(target)
     except BaseException:
         unfinished.unlink(missing_ok=True)
         raise
     sync_path(target.parent)
-    return MadeBackup(str(target), size, items, lost)
+    if with_files:
+        note_lacking(home.folder, target, lacking)
+    return MadeBackup(str(target), size, items, len(lost), lacking, None if earlier is None else str(earlier))
 
 
 @contextlib.contextmanager
@@ -142,11 +160,11 @@ def _write_all(
     *,
     with_files: bool,
     progress: Progress,
-) -> int:
-    """Write everything; how many contents are lost."""
+) -> set[int]:
+    """Write everything; return the rows of the records whose contents are lost."""
     blocks = _own_blocks(db, author, with_files=with_files)
     database = os.fstat(copy.fileno()).st_size
-    total, done, lost = database + sum(size for _, size, _ in blocks), database, set[int]()
+    total, done, lost = database + sum(size for _, size in blocks), database, set[int]()
     files = BlockFiles(home.blocks)
     # As a stream: memory stays what it is, however much there is.
     with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
@@ -156,18 +174,44 @@ def _write_all(
         about = tarfile.TarInfo(DATABASE_NAME)
         about.size, about.mode = database, 0o600
         archive.addfile(about, _Counted(copy, lambda read: progress(read, total, "saving")))
-        for cid, size, record in blocks:
+        for cid, size in blocks:
             try:
                 block = get_block(db, files, cid)
             except OriginalChanged:
                 block = None
             if block is None:
-                lost.add(record)
+                lost.update(
+                    row for (row,) in db.execute("SELECT record FROM block_use WHERE cid = ?", (cid,))
+                )
             else:
                 _add(archive, str(files.path(cid).relative_to(home.folder)), block)
             done += size
             progress(done, total, "saving")
-    return len(lost)
+    return lost
+
+
+def _lacking(db: sqlite3.Connection, author: AuthorId, lost: set[int]) -> tuple[str, ...]:
+    """Name the current items without their content, by their files where they have one.
+
+    A content that is on another machine of the user and never was on this one does not count.
+    """
+    rows = db.execute(
+        "SELECT record.rowid, record.block, payload.complete, source.path FROM record"
+        " JOIN payload ON payload.record = record.rowid LEFT JOIN source ON source.item = record.item"
+        " WHERE record.author = ? AND record.head AND record.shown",
+        (author,),
+    )
+    (devices,) = db.execute(
+        "SELECT count(*) FROM record WHERE kind = 'device' AND author = ?", (author,)
+    ).fetchone()
+    names = []
+    for row, block, complete, path in rows:
+        if row in lost or (not complete and (path is not None or devices == 1)):
+            if path is not None:
+                names.append(path.decode("utf-8", "replace"))
+            elif isinstance(item := decoded(block).body, Item):
+                names.append(item.title)
+    return tuple(sorted(names))
 
 
 class _Counted(io.RawIOBase):
@@ -189,15 +233,15 @@ def _add(archive: tarfile.TarFile, name: str, content: bytes) -> None:
     archive.addfile(about, io.BytesIO(content))
 
 
-def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int, int]]:
-    """(block, bytes, record) of own items, those left out that lie in the database."""
+def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
+    """(block, bytes) of own items, those left out that lie in the database."""
     found = db.execute(
-        "SELECT block.cid, block.size, min(record.rowid) FROM record"
+        "SELECT block.cid, block.size FROM record"
         " JOIN block_use ON block_use.record = record.rowid JOIN block ON block.cid = block_use.cid"
         " WHERE record.author = ? AND block.place <> ? AND (? OR block.place <> ?) GROUP BY block.cid",
         (author, _IN_ROW, with_files, _OWN_FILE),
     )
-    return [(Cid(cid), size, record) for cid, size, record in found]
+    return [(Cid(cid), size) for cid, size in found]
 
 
 def _own_items(db: sqlite3.Connection, author: AuthorId) -> int:

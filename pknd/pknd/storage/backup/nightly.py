@@ -10,8 +10,9 @@ import sys
 from datetime import datetime, timedelta
 from typing import Any
 
-from pkn_protocol.control.status import LogLevel, NightlyBackup
+from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
+from pknd.storage.backup.completeness import lacking_alerts
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
@@ -47,6 +48,14 @@ class NightlyBackups:
         last = await self._env.store.read(_last)
         made = last["made"] if last.get("folder") == folder else None
         return NightlyBackup(folder, made, self._problem)
+
+    async def alerts(self) -> list[Alert]:
+        """Tell of a last backup that lacks files, also one made by hand, and of a failed one."""
+        found = await asyncio.to_thread(lacking_alerts, self._env.home)
+        if self._problem is not None:
+            problem, _, advice = self._problem.partition("; ")
+            found.append(Alert("backup", f"the nightly backup failed: {problem}", advice or "see the log"))
+        return found
 
     async def run(self) -> None:
         """Make the backups that are due, as long as the daemon runs."""

@@ -16,6 +16,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.disk import sync_path
 from pknd.base.errors import DomainError
+from pknd.storage.backup.completeness import incomplete_name
 from pknd.storage.backup.create import Progress
 from pknd.storage.backup.envelope import (
     BackupDamaged,
@@ -52,6 +53,8 @@ class Restored:
     aside: str | None
     trusted: tuple[str, ...]
     """Names of the people whom the user trusted then."""
+    newer: str | None
+    """A later backup beside this one, which lacks some files."""
 
 
 def is_used(home: Home) -> bool:
@@ -96,7 +99,9 @@ def restore(
             shutil.rmtree(unpacked, ignore_errors=True)
             raise
     aside = put_home_in_place(home.folder, now=now)
-    return Restored(header.time, items, None if aside is None else str(aside), trusted)
+    beside = incomplete_name(source)
+    newer = str(beside) if beside.is_file() and beside.stat().st_mtime > header.time / 1000 else None
+    return Restored(header.time, items, None if aside is None else str(aside), trusted, newer)
 
 
 def _key(home: Home, header: Header, secret: str) -> bytes:

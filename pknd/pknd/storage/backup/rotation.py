@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
+from pknd.storage.backup.completeness import INCOMPLETE, may_hold_more
 from pknd.storage.backup.create import MadeBackup, Progress, make_backup
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import read_device_key
+from pknd.storage.keys.secrets import known_author, read_device_key
+from pknd.storage.store.engine.database import open_reader
+from pknd.storage.store.pause import last_rollback
 
 KEPT = 7
 """Backups of one home in the folder: a week."""
@@ -38,12 +42,24 @@ def add_backup(
     name = f"{prefix}{datetime.fromtimestamp(now / 1000, UTC):%Y%m%dT%H%M%SZ}.backup"
     try:
         made = make_backup(
-            home, folder / name, with_files=True, now=now, random_bytes=random_bytes, progress=progress
+            home,
+            folder / name,
+            with_files=True,
+            now=now,
+            random_bytes=random_bytes,
+            progress=progress,
+            marked=True,
         )
     except OSError as error:
         problem = (error.strerror or str(error)).lower()
         raise DomainError("system", problem, "check the free space and the permissions there") from error
-    for old in sorted(folder.glob(f"{prefix}*.backup"))[:-KEPT]:
-        if old.name != name:
+    # An incomplete backup displaces only its like.
+    found = sorted(folder.glob(f"{prefix}*{INCOMPLETE if made.lacking else ''}.backup"))
+    with closing(open_reader(home.database)) as db:
+        author, rollback = known_author(home.keys), last_rollback(db)
+    before_loss = [one for one in found if may_hold_more(one, author, rollback, now=now)]
+    whole = [one for one in before_loss if not one.stem.endswith(INCOMPLETE)]
+    for old in found[:-KEPT]:
+        if old not in (Path(made.file), *before_loss[-1:], *whole[-1:]):
             old.unlink()
     return made

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
-from pknd.base.disk import sync_file, sync_path
+from pknd.base.disk import set_aside, sync_file, sync_path
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.library.items.content_reader import ContentReader
@@ -31,6 +31,7 @@ from pknd.storage.store.records.lookup import get, get_row, standing_of, travell
 from pknd.storage.store.social.circles import epochs_of, latest_grants
 from pknd.storage.store.social.people import device_record
 from pknd.transfer.exporting.contents import MissingContents
+from pknd.transfer.exporting.last_copies import bundle_holds_more
 from pknd.transfer.exporting.layout import Exported, chosen, described
 
 BATCH = 100
@@ -67,12 +68,17 @@ class BundleExport:
                         yield progress
                     await asyncio.to_thread(bundle.add, batch)
                     yield Progress(at + len(batch), len(rows), "items")
+                earlier = None
+                if await self._env.store.read(partial(bundle_holds_more, path=path, now=self._env.now())):
+                    earlier = shown(await asyncio.to_thread(set_aside, path))
                 size = await asyncio.to_thread(_finish, file, part, path)
         except OSError as error:
             raise _refused(path, error) from error
         finally:
             part.unlink(missing_ok=True)
-        yield BundleWritten(request.path, len(rows), bundle.records, size, tuple(absent.missing.values()))
+        yield BundleWritten(
+            request.path, len(rows), bundle.records, size, tuple(absent.missing.values()), earlier
+        )
 
     async def _scopes(self, to: str | None) -> list[bytes]:
         """List the epochs whose sealed records are packed."""

@@ -8,6 +8,7 @@ import stat
 import threading
 from collections.abc import AsyncIterator, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
 
@@ -15,6 +16,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
+from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.formats.capture.export_notes import (
     NOTE_NAME,
@@ -24,19 +26,21 @@ from pknd.formats.capture.export_notes import (
     note_text,
     read_note,
 )
+from pknd.transfer.exporting.last_copies import LastCopies
 
 _PART_NAME = ".pkn-export.part"
 _READ_BYTES = 1 << 20
 _FOREIGN = "no export wrote this file, so it stays; move it away, and export again"
 _CHANGED = "it was changed since the last export, so it stays; import it, or move it away"
 _LEFT = "its item is no longer here, but the file was changed, so it stays"
+_LAST = "it stays, since this machine lacks what it has; import it, or delete it"
 _LINK = "a link leads out of the folder here; move it away, and export again"
 
 
 class ExportFolder:
     """An exported folder with what the last export noted of it. All methods block."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, copies: LastCopies) -> None:
         """Open a folder, or make it.
 
         Raises:
@@ -45,6 +49,8 @@ class ExportFolder:
         self.root = root
         self.written = self.unchanged = self.removed = 0
         self.kept: list[FileNote] = []
+        self.last_copies: list[FileNote] = []
+        self._copies = copies
         try:
             root.mkdir(parents=True, exist_ok=True)
             (root / _PART_NAME).unlink(missing_ok=True)
@@ -55,7 +61,8 @@ class ExportFolder:
         for folder in ("", *(one for one in top.folders if _is_inside(one))):
             for name, noted in read_note(root / folder).files.items():
                 if "/" not in name:
-                    self._before[f"{folder}/{name}" if folder else name] = noted
+                    path = f"{folder}/{name}" if folder else name
+                    self._before[path] = copies.adopted(root / path, noted)
         self._now: dict[str, NotedFile] = {}
         self._writing = threading.Lock()
         self._is_broken_off = False
@@ -66,8 +73,13 @@ class ExportFolder:
         found = {}
         for path, noted in self._before.items():
             with suppress(BadId):
-                found[parse_cid(noted.item)] = path
+                if not noted.aside:
+                    found[parse_cid(noted.item)] = path
         return found
+
+    def last_copy_paths(self) -> set[str]:
+        """Find the files of the last export that may be last copies. No other item gets their paths."""
+        return {path for path in self._before if (self.root / path).exists() and self._is_last(path)}
 
     def generated(self, path: str) -> bool:
         """Tell whether the last export wrote a file that belongs to no item."""
@@ -75,7 +87,9 @@ class ExportFolder:
 
     def summary(self, items: int, missing: Iterable[FileNote]) -> ExportSummary:
         counts = self.written, self.unchanged, self.removed
-        return ExportSummary(str(self.root), items, *counts, tuple(self.kept), tuple(missing))
+        return ExportSummary(
+            str(self.root), items, *counts, tuple(self.kept), tuple(missing), tuple(self.last_copies)
+        )
 
     def write(
         self,
@@ -119,13 +133,21 @@ class ExportFolder:
             part = self.root / _PART_NAME
             digest = sha256(content).hexdigest() if isinstance(content, bytes) else _written(part, content)
             noted = NotedFile("" if item is None else cid_text(item), digest, fields)
+            if item is not None:
+                noted = self._copies.with_origin(noted)
             there = _digest_at(target)
+            if path in self._before:
+                noted = replace(noted, original=self._before[path].original)
+            elif there == noted.digest:
+                noted = self._copies.adopted(target, noted)
             if there == noted.digest:
                 self.unchanged += 1
             elif there is None or self._is_ours(path, there):
                 if isinstance(content, bytes):
                     part.write_bytes(content)
                 os.utime(part, ns=(time * 1_000_000,) * 2)
+                if there is not None and path not in self._now:
+                    self._save_last_copy(path, noted)
                 part.replace(target)
                 self.written += path not in self._now
             else:
@@ -136,6 +158,16 @@ class ExportFolder:
             self._now[path] = noted
         except OSError as error:
             raise _refused(target, error) from error
+
+    def _save_last_copy(self, path: str, successor: NotedFile) -> None:
+        if self._is_last(path, rewritten=self._before[path].item == successor.item):
+            aside = set_aside(self.root / path).relative_to(self.root).as_posix()
+            self._now[aside] = replace(self._before[path], aside=True)
+            self.last_copies.append(FileNote(aside, _LAST))
+
+    def _is_last(self, path: str, *, rewritten: bool = False) -> bool:
+        noted = self._before[path]
+        return bool(noted.item) and self._copies.is_last(self.root / path, noted, rewritten=rewritten)
 
     def has(self, path: str, item: Cid, *, size: int, time: int) -> bool:
         """Tell whether the file of a version lies there already: by its size and time, as large files are not
@@ -151,13 +183,16 @@ class ExportFolder:
                 return True
         return False
 
-    def keep(self, path: str) -> None:
-        """Keep what the last export wrote at a path."""
+    def keep(self, path: str) -> bool:
+        """Keep what the last export wrote at a path; return whether there is such a file."""
         if path in self._before:
             self._now[path] = self._before[path]
+        return path in self._before and (self.root / path).exists()
 
     def finish(self) -> None:
         """Remove the files of the last export that this one neither wrote nor kept, and write the notes.
+
+        A file that may be the last copy of its item stays.
 
         Raises:
             DomainError: the disk refused.
@@ -177,8 +212,16 @@ class ExportFolder:
         there = None if self._leads_out(path) else _digest_at(target)
         if there is None:
             return
+        if self._before[path].original:
+            # The store may read a content from there.
+            self.keep(path)
+            return
         if not self._is_ours(path, there):
             self.kept.append(FileNote(path, _LEFT))
+            return
+        if self._is_last(path):
+            self.keep(path)
+            self.last_copies.append(FileNote(path, _LAST))
             return
         target.unlink()
         self.removed += 1

@@ -95,12 +95,17 @@ class Layout:
 
 
 def lay_out(
-    db: sqlite3.Connection, items: Iterator[Held], view: PeopleView, earlier: Mapping[Cid, str]
+    db: sqlite3.Connection,
+    items: Iterator[Held],
+    view: PeopleView,
+    earlier: Mapping[Cid, str],
+    last_copies: set[str],
 ) -> Layout:
     """Give each item a path. An own item that came from a file lies as in its folder; others are called by
     their title, those of other people in a folder with the person's name.
 
-    `earlier` has the paths of the last export: they stay, unless the item is called otherwise now.
+    `earlier` has the paths of the last export: they stay, unless the item is called otherwise now. No other
+    item gets a path of `last_copies`.
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = widest(import_roots(db))
@@ -112,7 +117,7 @@ def lay_out(
             found.append(one)
             wanted[one.item] = _wanted(one, roots, view)
     others = [path for cid, path in earlier.items() if cid not in wanted and _is_here(db, cid)]
-    for path in others:
+    for path in sorted({*others, *(last_copies - {earlier.get(cid) for cid in wanted})}):
         free.take(path)
     # The oldest first, so that a newcomer gets the number.
     found.sort(key=lambda one: (one.time, one.item))

@@ -33,6 +33,7 @@ from pknd.storage.store.sources.web_pages import page_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.front_matter import front_matter
+from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out, place_of
 from pknd.transfer.exporting.relative_links import with_relative_links
 from pknd.transfer.exporting.remarks import page_section, remarks_text
@@ -56,11 +57,12 @@ class MarkdownExport:
             DomainError: the folder cannot be written, or a filter names nothing.
         """
         store, view = self._env.store, self._people.view
-        folder = await asyncio.to_thread(ExportFolder, Path(request.path))
+        folder = await asyncio.to_thread(ExportFolder, Path(request.path), LastCopies(self._env, view))
         if folder.generated(SEARCH_INDEX):
             problem = f"{request.path} holds a site, whose visitors would get your private items"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
-        layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder))
+        last = await asyncio.to_thread(folder.last_copy_paths)
+        layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder, last))
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         async with filling(folder):
@@ -73,7 +75,12 @@ class MarkdownExport:
         yield folder.summary(len(items), absent.missing.values())
 
     def _lay_out(
-        self, request: ExportRequest, view: PeopleView, folder: ExportFolder, db: sqlite3.Connection
+        self,
+        request: ExportRequest,
+        view: PeopleView,
+        folder: ExportFolder,
+        last: set[str],
+        db: sqlite3.Connection,
     ) -> Layout:
         # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
         kept = (
@@ -81,7 +88,7 @@ class MarkdownExport:
             for held in chosen(db, request, view, now=self._env.now())
             if held.record.expires is None or not is_feed_entry(db, held)
         )
-        layout = lay_out(db, kept, view, folder.earlier)
+        layout = lay_out(db, kept, view, folder.earlier, last)
         for path in layout.others:
             folder.keep(path)
         return layout

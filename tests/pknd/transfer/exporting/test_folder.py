@@ -7,8 +7,11 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.records.ids import cid_text, dag_cbor_cid
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
 from pknd.transfer.exporting.file_names import NAME_BYTES, FreePaths, portable_name
 from pknd.transfer.exporting.folder import ExportFolder
+from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.relative_links import Target, with_relative_links
 
 ONE, OTHER = dag_cbor_cid(b"one"), dag_cbor_cid(b"other")
@@ -40,7 +43,7 @@ def test_long_names_and_twins_keep_their_ending_and_fit() -> None:
     assert [free.take("b"), free.take("B/c"), free.take("b_/d")] == ["b", "B_/c", "B_/d"]
 
 
-def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path) -> None:
+async def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path, env: Environment) -> None:
     out, elsewhere = tmp_path / "out", tmp_path / "elsewhere"
     out.mkdir()
     elsewhere.mkdir()
@@ -49,9 +52,9 @@ def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path) -> None:
     (out / "link.md").symlink_to(elsewhere / "x.md")
 
     def export(text: bytes, *names: str) -> ExportFolder:
-        folder = ExportFolder(out)
+        folder = ExportFolder(out, LastCopies(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {})))
         for name in names:
-            folder.write(name, ONE, text, time=1)
+            folder.write(name, None, text, time=1)
         folder.finish()
         return folder
 

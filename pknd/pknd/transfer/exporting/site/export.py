@@ -33,6 +33,7 @@ from pknd.storage.store.sources.source_files import all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
+from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import Exported, chosen, described, place_of
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
 from pknd.transfer.exporting.site.pages import Attachment, Entry, Pages
@@ -70,7 +71,9 @@ class SiteExport:
         if self._base and not self._base.startswith(("http://", "https://")):
             problem = f'"{self._request.base}" is not a web address'
             raise DomainError(ErrorCode.BAD_REQUEST, problem, "write it as https://example.org/notes/")
-        folder = await asyncio.to_thread(_site_folder, self._request.path)
+        folder = await asyncio.to_thread(
+            _site_folder, self._request.path, LastCopies(self._env, self._view, public=True)
+        )
         pages = await asyncio.to_thread(self._env.store.read_now, partial(self._choose, folder))
         async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
             yield progress
@@ -151,7 +154,9 @@ class SiteExport:
             # The record's excerpt is Markdown source, unless it is of a bookmark's page.
             entry.excerpt = excerpt_of(seen, entry.title)
         page = pages.item(entry, text, self._backlinks.get(cid, ()))
-        folder.write(entry.path, cid, page, time=self._env.now())
+        # A page without its text must not replace one that has it.
+        if not (one.row in self._absent.missing and folder.keep(entry.path)):
+            folder.write(entry.path, cid, page, time=self._env.now())
         if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
             file = entry.file
             self._feed.append(
@@ -202,8 +207,8 @@ class SiteExport:
             folder.write(path, None, content, time=now)
 
 
-def _site_folder(path: str) -> ExportFolder:
-    folder = ExportFolder(Path(path))
+def _site_folder(path: str, copies: LastCopies) -> ExportFolder:
+    folder = ExportFolder(Path(path), copies)
     if folder.earlier and not folder.generated(SEARCH_INDEX):
         problem = f"{path} holds an export as Markdown, which may have private items"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")

@@ -1,0 +1,61 @@
+"""Backups that lack something, and earlier ones that a new backup must not displace."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+
+from pkn_protocol.control.status import Alert
+from pkn_protocol.records.ids import AuthorId
+from pknd.storage.backup.envelope import BackupDamaged, read_header
+from pknd.storage.store.pause import Rollback
+
+INCOMPLETE = ".incomplete"
+_NOTE_NAME = "backup-lacks.json"
+"""A file, since a backup is made beside the daemon, which alone writes to the database."""
+_MOST_NAMED = 3
+
+
+def incomplete_name(path: Path) -> Path:
+    return path.with_name(f"{path.stem}{INCOMPLETE}{path.suffix}")
+
+
+def may_hold_more(path: Path, author: AuthorId | None, rollback: Rollback | None, *, now: int) -> bool:
+    """Tell whether a file is a backup of another identity, or of a time that this home has lost."""
+    if not path.is_file():
+        return False
+    try:
+        with path.open("rb") as file:
+            header = read_header(file)
+    except BackupDamaged:
+        return False
+    is_of_lost_time = rollback is not None and rollback.as_of < header.time < rollback.time <= now
+    return header.author != author or is_of_lost_time
+
+
+def note_lacking(home: Path, backup: Path, lacking: Sequence[str]) -> None:
+    """Remember for the status which contents the last backup lacks."""
+    note = home / _NOTE_NAME
+    if not lacking:
+        note.unlink(missing_ok=True)
+        return
+    new = note.with_suffix(".new")
+    new.write_text(json.dumps({"file": str(backup), "count": len(lacking), "names": lacking[:_MOST_NAMED]}))
+    new.replace(note)
+
+
+def lacking_alerts(home: Path) -> list[Alert]:
+    """Tell of a last backup that lacks contents; blocking."""
+    try:
+        note = json.loads((home / _NOTE_NAME).read_bytes())
+    except FileNotFoundError:
+        return []
+    except (OSError, ValueError):
+        text = "the last backup lacks some files"
+    else:
+        more = note["count"] - len(note["names"])
+        names = ", ".join(note["names"]) + (f" and {more} more" if more else "")
+        text = f"the last backup, {note['file']}, lacks {names}"
+    advice = "connect the drive, import changed files again, or retract their items; then make a new backup"
+    return [Alert("backup", text, advice)]
