@@ -62,6 +62,7 @@ from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, has_network
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper
+from pknd.network.port_mapping.need import expects_others
 from pknd.network.reach.holding import Holding
 from pknd.network.reach.report import ReachReport
 from pknd.network.reach.service import Reach
@@ -190,7 +191,9 @@ class Daemon:
         await sync.start()
         self.blocks = BlockProvider(env, sync.may_see)
         self.network = network = await _network(env)
-        self.port_mapper = PortMapper(config, lambda: network.port, env.random_bytes)
+        self.port_mapper = PortMapper(
+            config, lambda: network.port, env.random_bytes, partial(expects_others, env, people)
+        )
         self.candidates = candidates = NeighbourCandidates(people, sync, network)
         self.dialer = dialer = Dialer(
             env.keys.device,
@@ -253,7 +256,11 @@ class Daemon:
         self.remark_relay = RemarkRelay(env, people, self._announce_records)
         self.shared = SharedItems(env, people)
         self.invitations = desk = InvitationDesk(
-            env, people, lambda: own_addresses(config.config.listen.host, network.port), self.introducers
+            env,
+            people,
+            lambda: own_addresses(config.config.listen.host, network.port),
+            self.introducers,
+            self.port_mapper,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
         self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
@@ -378,6 +385,8 @@ class Daemon:
         )
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(self.review.alerts)
+        report.add_check(sync.shares.alerts)
+        report.add_check(self.port_mapper.alerts)
         bundles = BundleImport(
             env,
             people,
@@ -451,6 +460,7 @@ class Daemon:
         self.remark_relay.look_for_work()
         self.holding.look_for_work()
         await self.reach.consent_changed()
+        await self.port_mapper.need_changed()
         # Somebody may have joined by an invitation.
         self.gatherer.wake_followers()
 

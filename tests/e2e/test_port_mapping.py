@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.network.port_mapping.mapper import REFUSED
+from pknd.network.port_mapping.mapper import NOT_ASKED, REFUSED
 from tests.e2e.harness import running, wait_for
 from tests.e2e.lan import Host, HostNode, ip, local_network
 
@@ -86,10 +86,14 @@ def test_the_port_is_open_while_the_daemon_runs(method: str, tmp_path: Path) -> 
     with household(tmp_path, method) as (router, machine, _, outside):
         ann, ben = HostNode("Ann", tmp_path, machine), HostNode("Ben", tmp_path, outside)
         with running(ann, ben):
+            wait_for_log(ann, NOT_ASKED)
+            assert forwarded(router) == 0
+            first = ann.pkn("invite")
+            assert f"{OUTER}:7867" in first["addresses"] and "port 7867" in first["open_port"]
+            assert [one["code"] for one in ann.pkn("status")["alerts"]] == ["port-open"]
             wait_for_log(ann, f"address={OUTER}:7867 method={method}")
             assert ben.pkn("connect", OUTER)["author"] == ann.id
             assert ann.pkn("status")["reach"]["summary"] == f"reachable at {OUTER}:7867 (opened by {method})"
-            assert f"{OUTER}:7867" in ann.pkn("invite")["addresses"]
             setting, value = ("reach", "relayed") if method == "PCP" else ("open_port", "false")
             ann.pkn("config", "set", setting, value)
             wait_for("the port to close", lambda: forwarded(router) == 0)
@@ -104,14 +108,19 @@ def test_two_machines_of_a_household_get_a_port_each(tmp_path: Path) -> None:
     with household(tmp_path, "UPnP") as (router, first, second, _):
         ann, ben = HostNode("Ann", tmp_path, first), HostNode("Ben", tmp_path, second)
         with running(ann, ben):
+            ann.pkn("trust", ben.id, "--yes")
+            ben.pkn("config", "set", "open_port", "true")
             wait_for("two ports", lambda: forwarded(router) == 2)
             assert "7868" in within(router, "nft", "list", "ruleset")
+            ann.pkn("untrust", ben.id)
+            wait_for("her port to close", lambda: forwarded(router) == 1)
 
 
 def test_a_refusal_is_told(tmp_path: Path) -> None:
     with household(tmp_path, "UPnP", "deny") as (router, machine, *_):
         ann = HostNode("Ann", tmp_path, machine)
         with running(ann):
+            ann.pkn("circle", "new", "team")
             wait_for_log(ann, REFUSED)
             assert REFUSED in ann.pkn("status")["reach"]["summary"]
             assert forwarded(router) == 0

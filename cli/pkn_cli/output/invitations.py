@@ -34,6 +34,8 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.note(
             f"send it to one person, who types: pkn join TEXT; it works once, until {moment(one.expires)}"
         )
+    if one.open_port:
+        app.note(one.open_port)
     if one.local:
         app.note("only people on this machine can use it: your daemon listens on no other address")
     if not code and is_terminal(sys.stdout):

@@ -31,6 +31,7 @@ class Invitation:
     Times are in ms since the epoch. `kind` is `person`, or `device` for a machine of one's own.
     `local`: only programs on this machine reach the addresses. `person` is the did:key of the guest who used
     it, `name` their claimed name. `introducers` are the addresses of friends who pass the guest on.
+    `open_port` is a sentence about the port that the router has opened.
     """
 
     number: int
@@ -46,6 +47,7 @@ class Invitation:
     name: str | None = None
     used: int | None = None
     introducers: tuple[str, ...] = ()
+    open_port: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,9 +20,10 @@ from pkn_protocol.records.model import Body, Record, Retraction, Unknown
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
 from pknd.social.trust.circles import TRUSTED, current_epoch
+from pknd.social.trust.former_readers import ingest_own
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import Outcome, ingest
+from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.relayed import (
     Due,
     Outdated,
@@ -140,5 +141,5 @@ class RemarkRelay:
         epoch, grants = current_epoch(db, env, audience, view.readers(audience))
         nonce = env.random_bytes(NONCE_BYTES)
         sealed = seal_record(record, epoch=epoch, key=env.keys.device_key, nonce=nonce)
-        outcome = ingest(db, sealed, now=env.now(), inner=record, near=view.near)
-        return outcome, [*grants, sealed]
+        outcome, travelling = ingest_own(db, env, record, sealed, near=view.near)
+        return outcome, [*grants, *travelling]

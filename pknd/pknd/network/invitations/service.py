@@ -25,6 +25,7 @@ from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.service import join_address, parse_address
+from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.people.petnames import checked_petname
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -52,11 +53,13 @@ class InvitationDesk:
         people: CurrentView,
         addresses: Callable[[], tuple[Address, ...]],
         introducers: Introducers,
+        mapper: PortMapper,
     ) -> None:
         self._env = env
         self._people = people
         self._addresses = addresses
         self._introducers = introducers
+        self._mapper = mapper
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
         """Make an invitation.
@@ -69,8 +72,15 @@ class InvitationDesk:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
             )
-        petname, now = checked_petname(request.petname), self._env.now()
+        petname = checked_petname(request.petname)
         given = tuple(Address(*parse_address(address)) for address in request.addresses)
+        async with self._mapper.inviting():
+            return await self._make(kind, minutes, petname, given)
+
+    async def _make(
+        self, kind: Kind, minutes: int, petname: str | None, given: tuple[Address, ...]
+    ) -> shapes.Invitation:
+        now = self._env.now()
         # The local network comes first. Its further addresses give way to those for the internet.
         own = self._addresses()
         first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()))
@@ -133,6 +143,7 @@ class InvitationDesk:
         saved = await self._env.store.write(work)
         if saved.content.introducers:
             await self._introducers.invitations_changed()
+        await self._mapper.need_changed()
         return self._shape(saved)
 
     def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
@@ -156,4 +167,5 @@ class InvitationDesk:
             name=saved.name,
             used=saved.joined,
             introducers=tuple(join_address(one.host, one.port) for one in content.introducers),
+            open_port=self._mapper.notice if state is shapes.InvitationState.OPEN else None,
         )

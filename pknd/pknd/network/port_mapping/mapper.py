@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import importlib
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import ip_address
 
-from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pknd.base import log
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
 from pknd.network.port_mapping.router import Lease, MappingClient, NoAnswer, Refused, Route, default_route
@@ -19,7 +19,10 @@ AGAIN_SECONDS = 600.0
 _LEAST_SECONDS = 30.0
 _CLOSE_SECONDS = 1.0
 """The daemon's end waits no longer for the router."""
+_FIRST_SECONDS = 8.0
+"""An invitation waits no longer for the router. All three protocols are tried in this time."""
 
+NOT_ASKED = "the router is asked for a port once you invite or trust somebody, or are in a circle"
 SILENT = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
 REFUSED = "the router refused to open a port"
 SECOND_ROUTER = "the router is behind another router, perhaps your provider's"
@@ -28,11 +31,16 @@ SECOND_ROUTER = "the router is behind another router, perhaps your provider's"
 class PortMapper:
     """Opens the port that `port` gives, renews it, and closes it in the end.
 
-    `problem` says why no port is open. It is None also where none is needed or wanted.
+    `problem` says why no port is open. It is None also where none is needed or wanted. `is_needed`
+    decides while the user has not set `open_port`.
     """
 
     def __init__(
-        self, config: ConfigFile, port: Callable[[], int], random_bytes: Callable[[int], bytes]
+        self,
+        config: ConfigFile,
+        port: Callable[[], int],
+        random_bytes: Callable[[int], bytes],
+        is_needed: Callable[[], Awaitable[bool]],
     ) -> None:
         self.problem: str | None = None
         self.on_change: Callable[[], None] = lambda: None
@@ -42,6 +50,11 @@ class PortMapper:
         self._route: Route | None = None
         self._open: tuple[MappingClient, Lease] | None = None
         self._wake = asyncio.Event()
+        self._is_needed = is_needed
+        self._was_needed = False
+        self._inviting = 0
+        self._answered = asyncio.Event()
+        """Set while no request for a first answer is due or in progress."""
 
     @property
     def external(self) -> tuple[str, int] | None:
@@ -56,12 +69,48 @@ class PortMapper:
         """The network or the settings have changed."""
         self._wake.set()
 
+    @property
+    def notice(self) -> str | None:
+        """The sentence that tells the user of the open port."""
+        if self.external is None:
+            return None
+        return (
+            f"your router has opened port {self.external[1]} for pkn, so anybody on the internet can connect"
+            " and read public items (setting open_port)"
+        )
+
+    async def alerts(self) -> list[Alert]:
+        """Tell of a port that the user has not asked for."""
+        is_chosen = await self._is_chosen()
+        return [] if self.notice is None or is_chosen else [Alert("port-open", self.notice)]
+
+    async def need_changed(self) -> None:
+        """People, circles or invitations have changed."""
+        if await self._needed() != self._was_needed:
+            self._answered.clear()
+            self.look_again()
+
+    @contextlib.asynccontextmanager
+    async def inviting(self) -> AsyncIterator[None]:
+        """Have the port open while an invitation is made, so that it can carry the outer address."""
+        self._inviting += 1
+        try:
+            await self.need_changed()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._answered.wait(), _FIRST_SECONDS)
+            yield
+        finally:
+            self._inviting -= 1
+            await self.need_changed()
+
     async def run(self) -> None:
         try:
             while True:
                 self._wake.clear()
                 before = self.external, self.problem
                 await self._keep_open()
+                if not self._wake.is_set():
+                    self._answered.set()
                 if (self.external, self.problem) != before:
                     address = "{}:{}".format(*self.external) if self.external else "closed"
                     log.event("network.port", address=address, method=self.method, problem=self.problem)
@@ -73,12 +122,21 @@ class PortMapper:
         finally:
             await self._close()
 
+    async def _is_chosen(self) -> bool:
+        return (await self._config.setting("open_port")).source is not SettingSource.DEFAULT
+
+    async def _needed(self) -> bool:
+        return await self._is_chosen() or await self._is_needed() or self._inviting > 0
+
     async def _keep_open(self) -> None:
-        route = await self._wanted_route()
+        self._was_needed = await self._needed()
+        possible = await self._wanted_route()
+        route = possible if self._was_needed else None
         if route != self._route:
             await self._close()
             self._route, self.problem = route, None
         if route is None:
+            self.problem = None if possible is None else NOT_ASKED
             return
         problem = SILENT
         wished = self._port() if self._open is None else self._open[1].port

@@ -10,7 +10,7 @@ from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
 from pknd.network.peers.service import join_address
-from pknd.network.port_mapping.mapper import SECOND_ROUTER, PortMapper
+from pknd.network.port_mapping.mapper import NOT_ASKED, SECOND_ROUTER, PortMapper
 from pknd.network.reach.pipes import limits_of
 from pknd.network.reach.service import Reach
 from pknd.social.trust.view import CurrentView
@@ -69,6 +69,8 @@ class ReachReport:
             is_slow = friends.goes_direct and any(link.is_relayed for link in self.network.links.values())
             advice = f"for direct connections, {forward}" if is_slow else ""
             return Reachability("introduced", f"reachable through {names}", advice)
+        if problem == NOT_ASKED:
+            return Reachability("closed", f"not open to the internet: {problem}")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(
             "closed",

@@ -218,7 +218,8 @@ SETTINGS: dict[str, SettingRule] = {
         "true or false",
         "open_port = false",
         "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP. "
-        "It is asked only while reach is direct.",
+        "Left at its default, pkn asks only while you have an open invitation, a trusted person, a circle or "
+        "another machine. Set to true, it asks at once. It asks only while reach is direct.",
     ),
     "reach": SettingRule(
         _one_of("direct", "relayed", "off"),
