@@ -12,6 +12,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import age, ago
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
+from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import person_name
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
@@ -54,7 +55,8 @@ def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, .
     internet. Undo: pkn invite remove.
     """
     request = InviteRequest(minutes, name, addresses)
-    reply = app.client.ask("POST", path_of("invitations"), body=to_json(request))
+    with StatusLine("asking your router for a port", enabled=not app.json):
+        reply = app.client.ask("POST", path_of("invitations"), body=to_json(request))
     if app.json:
         app.print_json(reply)
     else:

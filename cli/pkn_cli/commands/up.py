@@ -107,6 +107,11 @@ def up(
     with StatusLine("pknd is starting", enabled=not app.json):
         status, ours = start_daemon(app, options)
     _show(app, status, started=ours)
+    if (reach := read(Status, status).reach) is not None and reach.port_waits:
+        app.note(
+            "once you invite, join or trust somebody, pkn asks your router to open a port; "
+            f"to prevent that: {app.typed('config set open_port false')}"
+        )
 
 
 def _join(app: App, options: list[str], invitation: str) -> None:

@@ -11,6 +11,7 @@ class Reachability:
 
     `state` is `open` (at `address`), `introduced` (through the friends named in `introducers`), `closed` or
     `off`; later versions may add others. `summary` says it in words, and `advice` says what would help.
+    `port_waits`: the router will be asked for a port once others are expected.
     `pipes` and `relayed_bytes` count what this machine passes on for friends now and today.
     """
 
@@ -23,3 +24,4 @@ class Reachability:
     pipes: int = 0
     relayed_bytes: int = 0
     most_relayed_bytes: int = 0
+    port_waits: bool = False

@@ -41,6 +41,7 @@ class ReachReport:
         return replace(
             self._verdict(names),
             introducers=names,
+            port_waits=self.mapper.problem == NOT_ASKED,
             helper=config.helper,
             pipes=len(pipes),
             relayed_bytes=pipes.bytes_today(),
