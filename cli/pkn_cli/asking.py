@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TypeVar
+
 import click
 
 from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.errors import ErrorCode
+
+_T = TypeVar("_T")
 
 
 def confirm(question: str, *, otherwise: str) -> None:
@@ -15,3 +23,16 @@ def confirm(question: str, *, otherwise: str) -> None:
     """
     if not click.confirm(question, err=True):
         raise Failure("declined", otherwise)
+
+
+def widening(send: Callable[[bool], _T], *, yes: bool) -> _T:
+    """Send a request. If it gives something more readers, get the user's yes and send it again with that."""
+    try:
+        return send(False)
+    except Failure as failure:
+        if failure.code != ErrorCode.WIDENS or not (yes or can_ask()):
+            raise
+        if not yes:
+            click.echo(harmless(failure.message), err=True)
+            confirm("Give it more readers?", otherwise="it was not published")
+    return send(True)

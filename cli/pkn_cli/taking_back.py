@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from pkn_cli.client import JsonObject, path_of
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import clip, prose_columns
 from pkn_cli.reading import read
 from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_protocol.control.work import AttachmentOutcome, RetractRequest, RetractSummary
 
 _MOST_TITLES = 5
 
@@ -33,6 +34,17 @@ def described(planned: RetractSummary) -> Iterator[str]:
     if more := len(planned.items) - named:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
+    yield from attachment_lines(planned.attachments)
+
+
+def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
+    """Say what becomes of attachments; of many with one outcome, name a few."""
+    for note in dict.fromkeys(one.note for one in attachments):
+        same = [one for one in attachments if one.note == note]
+        for one in same[:_MOST_TITLES]:
+            yield f"attachment {item_ref(one.id)} {title_of(one.title)!r} {harmless(note)}"
+        if len(same) > _MOST_TITLES:
+            yield f"and {len(same) - _MOST_TITLES} more like this"
 
 
 def _who_has(planned: RetractSummary) -> Iterator[str]:

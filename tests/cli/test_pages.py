@@ -81,7 +81,7 @@ def test_cut_sends_what_the_editor_leaves(
     daemon.on("GET", "/v1/items/x", DETAIL)
     daemon.on("POST", f"/v1/items/{ITEM}/cut", PUBLISHED, 201)
     assert run("cut", "x", "--title", "T").exit_code == 0
-    assert daemon.body() == {"path": None, "text": "part\n", "title": "T", "audience": None}
+    assert daemon.body() == {"text": "part\n", "title": "T"}
 
 
 def test_edit_with_a_number_restores_that_version(run: Run, daemon: FakeDaemon) -> None:

@@ -50,6 +50,7 @@ async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(anna: Node,
     item = anna.query("flowerpot")[0]["id"]
     async with assistant(anna) as client:
         assert (await call(client, "search", question="flowerpot"))["notes"] == []
+        assert (await call(client, "who_knows", subject="flowerpot"))["people"] == []
         for tool in ("read", "related"):
             refused = await client.call_tool(tool, {"note": item})
             assert refused.is_error

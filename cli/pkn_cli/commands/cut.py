@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.asking import widening
+from pkn_cli.client import JsonObject, path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.editing import edited_text, file_given
@@ -28,8 +29,9 @@ _CUT_SECONDS = 600.0
 @click.argument("item")
 @click.argument("source", metavar="[FILE|-]", required=False, type=click.Path(allow_dash=True))
 @click.option("--title", metavar="T", help="Title (default: from the text, else the item's).")
-@options.audience("Who may read it; never more people than the item.")
-def cut(app: App, item: str, source: str | None, title: str | None, audience: str | None) -> None:
+@options.audience("Who may read it.")
+@options.yes("Do not ask before a part of your own item gets more readers.")
+def cut(app: App, item: str, source: str | None, title: str | None, audience: str | None, yes: bool) -> None:
     """Publish a part of an item as an item of your own.
 
     Your editor opens with the item's text: keep the part that you want, and change it as you like. You can
@@ -37,7 +39,8 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     show lists it there.
 
     A cutting of another person's sealed item is private, because its author chose the readers. A cutting of
-    your own sealed item keeps its readers.
+    your own sealed item keeps its readers. More readers need your yes, and do not get the item's title
+    and tags.
     """
     request = CutRequest(
         path=file_given(source),
@@ -45,11 +48,16 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
         title=title,
         audience=audience,
     )
-    body = to_json(request)
+    body = to_json(request, defaults=False)
     if source is None:
         item, body["text"] = edited_text(app, item, "cut")
-    with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.ask("POST", path_of("items", item, "cut"), body=body, seconds=_CUT_SECONDS)
+
+    def send(widen: bool) -> JsonObject:
+        with StatusLine("publishing", enabled=not app.json):
+            wanted = {**body, "widen": True} if widen else body
+            return app.client.ask("POST", path_of("items", item, "cut"), body=wanted, seconds=_CUT_SECONDS)
+
+    reply = widening(send, yes=yes)
     if app.json:
         app.print_json(reply)
     else:

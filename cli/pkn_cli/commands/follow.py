@@ -7,14 +7,12 @@ import click
 from pkn_cli import options
 from pkn_cli.client import path_of
 from pkn_cli.command import command
-from pkn_cli.commands.import_ import absolute_path, ask, finish, run_import, show_plan
+from pkn_cli.commands.import_ import absolute_path, ask, finish, run_import, run_widening, show_plan
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.folders import readers, show_folder, show_folders
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reading import read
-from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
     MOST_REST_S,
@@ -32,7 +30,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
     examples=["pkn follow ~/notes", "pkn follow ~/blog --to public --rest 600", "pkn follow"],
 )
 @click.argument("folder", required=False, type=click.Path())
-@options.audience("Who may read new files; front matter can narrow it.")
+@options.audience("Who may read the files; front matter can narrow it.")
 @click.option(
     "--rest",
     type=click.FloatRange(0, MOST_REST_S),
@@ -40,7 +38,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
     help=f"Publish a file after this time without a change (default {DEFAULT_REST_S:.0f}).",
 )
 @click.option("--dry-run", is_flag=True, help="Show what would be imported, and change nothing.")
-@options.yes("Follow without asking.")
+@options.yes("Follow without asking, also if files get more readers than they had.")
 def follow(
     app: App, folder: str | None, audience: str | None, rest: float | None, dry_run: bool, yes: bool
 ) -> None:
@@ -53,7 +51,8 @@ def follow(
     A renamed file stays the same item. If you delete a file, its item stays, and pkn follow names it with the
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
-    Name a followed folder to see its state, or to change --to and --rest. Undo: pkn unfollow.
+    Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
+    only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
     if folder is None:
         if audience is not None or rest is not None or dry_run:
@@ -64,7 +63,7 @@ def follow(
     if audience is None and rest is None and not dry_run and (known := _followed(app, path)) is not None:
         show_folder(app, known)
         return
-    planning = ImportRequest((path,), audience, dry_run=True)
+    planning = ImportRequest((path,), audience, dry_run=True, widen=True)
     asking = not yes and can_ask()
     if dry_run or asking:
         reply = run_import(app, planning, "counting")
@@ -75,8 +74,8 @@ def follow(
             return
         if planned.imported:
             ask(planned, "Import, and publish later changes?")
-    body = to_json(FollowRequest(path, audience, rest), defaults=False)
-    reply = run_work(app, path_of("folders"), body, "importing")
+            yes = any(one.widened for one in planned.left)
+    reply = run_widening(app, "folders", FollowRequest(path, audience, rest, widen=yes), "importing")
     known = _followed(app, path)
     if known is not None:
         app.note(

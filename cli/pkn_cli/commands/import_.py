@@ -24,6 +24,7 @@ from pkn_cli.output.terminal import can_ask, is_terminal, prose_columns
 from pkn_cli.reading import read
 from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.work import (
     HIDDEN,
     FailedFile,
@@ -37,7 +38,6 @@ from pkn_protocol.control.work import (
 # Most lines about single files; --json has all of them.
 _MOST_SAID = 10
 _PLAN_COLUMNS = 100
-_WIDTH = {"private": 0, "trusted": 1, "public": 2}
 
 
 @command(
@@ -54,7 +54,7 @@ _WIDTH = {"private": 0, "trusted": 1, "public": 2}
     "--all", "everything", is_flag=True, help="Include secrets, caches and ignored files, after asking."
 )
 @options.keep_metadata
-@options.yes("Import without asking; with --all, secrets too.")
+@options.yes("Import without asking, also for more readers than before; with --all, secrets too.")
 def import_paths(
     app: App,
     paths: tuple[str, ...],
@@ -71,7 +71,7 @@ def import_paths(
     new versions. On a terminal you first see which files go to whom, and confirm.
 
     Without --to a file goes to the same people as last time, else to the setting default_audience. Front
-    matter can narrow the audience, never widen it.
+    matter can narrow the audience, never widen it. A file gets more readers than it had only after your yes.
 
     A file can be an export of another program: browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
     Evernote, Joplin, Notion, or a zip of an Obsidian vault or of other notes. The feeds of an OPML file are
@@ -91,7 +91,7 @@ def import_paths(
     if everything and not yes and not dry_run:
         request = _chosen(app, request, asking=asking)
     if dry_run or asking:
-        reply = run_import(app, replace(request, dry_run=True), "counting")
+        reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
         planned = read(ImportSummary, reply)
         if dry_run:
             show_plan(app, planned, absolute)
@@ -103,7 +103,14 @@ def import_paths(
         if planned.imported or planned.feeds:
             show_plan(app, planned, absolute)
             ask(planned)
-    finish(app, run_import(app, request, "importing"), "imported", named=asking, asking=asking)
+            yes = any(one.widened for one in planned.left)
+    finish(
+        app,
+        run_import(app, replace(request, widen=yes), "importing"),
+        "imported",
+        named=asking,
+        asking=asking,
+    )
 
 
 def absolute_path(path: str) -> str:
@@ -114,7 +121,19 @@ def absolute_path(path: str) -> str:
 
 
 def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]:
-    return run_work(app, path_of("import"), to_json(request, defaults=False), what)
+    return run_widening(app, "import", request, what)
+
+
+def run_widening(
+    app: App, route: str, request: ImportRequest | FollowRequest, what: str
+) -> dict[str, object]:
+    """Run an import. An older daemon does not know `widen`, and needs none."""
+    try:
+        return run_work(app, path_of(route), to_json(request, defaults=False), what)
+    except Failure as failure:
+        if not request.widen or "unknown key 'widen'" not in failure.message:
+            raise
+    return run_widening(app, route, replace(request, widen=False), what)
 
 
 def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
@@ -131,7 +150,7 @@ def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
     some = replace(request, everything=False)
 
     def ignored(also: tuple[str, ...]) -> Sequence[IgnoredFile]:
-        reply = run_import(app, replace(some, also=also, dry_run=True), "counting")
+        reply = run_import(app, replace(some, also=also, dry_run=True, widen=True), "counting")
         return read(ImportSummary, reply).ignored
 
     return replace(some, also=choose(ignored, lambda path: harmless(_shown(path))))
@@ -146,12 +165,22 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
     for line in plan_lines(planned, roots, min(prose_columns(), _PLAN_COLUMNS)):
         click.echo(line, err=True)
     _say_place(app, planned)
+    _few(
+        app,
+        [
+            f"{_shown(one.path)} gets more readers: {_readers(one.now)}, not {_readers(one.audience)}"
+            for one in planned.left
+            if one.widened
+        ],
+    )
 
 
 def ask(planned: ImportSummary, question: str = "Import?") -> None:
     known = f"; {planned.unchanged} unchanged" if planned.unchanged else ""
     failed = f"; {len(planned.failed)} cannot be read" if planned.failed else ""
     left = f"; {count(len(planned.left), 'earlier item')} with another audience" if planned.left else ""
+    if wider := sum(one.widened for one in planned.left):
+        left += f"; more readers than before for {count(wider, 'file')}"
     parts = [count(planned.feeds, "new feed")] if planned.feeds else []
     if planned.imported:
         parts.insert(0, f"{count(planned.imported, 'file')}: {_to_whom(planned)}")
@@ -186,7 +215,10 @@ def _readers(audience: str) -> str:
 
 
 def _is_too_wide(left: LeftItem) -> bool:
-    return _WIDTH.get(left.now, 0) < _WIDTH.get(left.audience, 1)
+    if left.too_wide is None:
+        # An older daemon does not say.
+        return left.audience != "private" and left.now != "public"
+    return left.too_wide
 
 
 def finish(

@@ -9,7 +9,7 @@ from dataclasses import replace
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
+from pkn_cli.asking import confirm, widening
 from pkn_cli.client import JsonObject, path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -56,7 +56,7 @@ _HOPELESS = frozenset(
 @click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
 @options.audience("Who may read it (default: the setting default_audience).")
 @options.keep_metadata
-@options.yes("Do not ask about files with keys or passwords.")
+@options.yes("Do not ask about more readers, or about keys and passwords.")
 def publish(
     app: App,
     what: tuple[str, ...],
@@ -76,7 +76,7 @@ def publish(
     For folders use pkn import.
 
     Publish a changed file or the same URL again to make a new version. It keeps its readers unless you give
-    --to. An unchanged file is left alone.
+    --to; more readers need your yes. An unchanged file is left alone.
 
     The page of a bookmark is fetched, and its text stays on this machine. Your readers get address, title, a
     short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
@@ -123,14 +123,9 @@ def publish(
 def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
     if source.get("text") == "-":
         source["text"] = text_from_stdin()
-    try:
-        reply = _send(app, common, source)
-    except Failure as failure:
-        if failure.code != ErrorCode.CONFIDENTIAL or not can_ask():
-            raise
-        app.note(failure.message)
-        confirm("Publish it anyway?", otherwise="it was not published")
-        reply = _send(app, replace(common, secret=True), source)
+    reply = widening(
+        lambda widen: _send_asking(app, replace(common, widen=widen or None), source), yes=common.secret
+    )
     if app.json:
         app.print_json(reply)
     else:
@@ -138,6 +133,18 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
         print_published(app, published)
         if published.item != published.id and not published.unchanged:
             app.note(f"it was published before; this is its next version: {app.typed(_history(published))}")
+
+
+def _send_asking(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
+    """Send a request, and ask if it holds keys. The daemon checks the readers before the keys."""
+    try:
+        return _send(app, common, source)
+    except Failure as failure:
+        if failure.code != ErrorCode.CONFIDENTIAL or not can_ask():
+            raise
+        app.note(failure.message)
+        confirm("Publish it anyway?", otherwise="it was not published")
+        return _send(app, replace(common, secret=True), source)
 
 
 def _send(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:

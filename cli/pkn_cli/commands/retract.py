@@ -21,7 +21,7 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask, clip
 from pkn_cli.reading import read
-from pkn_cli.taking_back import described, planned_retraction, retract_items
+from pkn_cli.taking_back import attachment_lines, described, planned_retraction, retract_items
 from pkn_protocol.control.items import ItemDetail, Retracted
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 
@@ -50,6 +50,9 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
 
     A file or folder stands for all items that came from it, even if it no longer exists. The files themselves
     stay, and later imports leave them out.
+
+    Pictures and attachments go with their note, unless another note shows them or you published them on
+    their own.
     """
     if not what and not last_import:
         raise click.UsageError(
@@ -84,6 +87,8 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
     done = read(RetractSummary, reply)
     deleted = count(sum(one.versions for one in done.items), "version")
     app.say(f"{count(len(done.items), 'item')} retracted, {deleted} deleted here")
+    for line in attachment_lines(done.attachments):
+        app.note(line)
 
 
 def _retract_one(app: App, item: str, *, yes: bool) -> None:
@@ -93,6 +98,9 @@ def _retract_one(app: App, item: str, *, yes: bool) -> None:
         item = comment.id
     elif not yes:
         detail = read(ItemDetail, app.client.get(path_of("items", item), [("fetch", "0")]))
+        if detail.linked:
+            for line in attachment_lines(planned_retraction(app, RetractRequest((detail.item,))).attachments):
+                click.echo(line, err=True)
         confirm(
             f"Retract {item_ref(detail.item)} {title_of(detail.title)!r} "
             f"({count(detail.versions, 'version')}) for good?",
@@ -105,6 +113,8 @@ def _retract_one(app: App, item: str, *, yes: bool) -> None:
         return
     done = read(Retracted, reply)
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
+    for line in attachment_lines(done.attachments):
+        app.note(line)
 
 
 def _numbered(app: App, what: str) -> str:

@@ -7,7 +7,7 @@ away, and must end their work then.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Protocol
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
@@ -85,6 +85,15 @@ from pkn_protocol.values import value_class
 
 
 @value_class
+class Upload:
+    """File of a note that is signed, but not stored or sent before `publish`."""
+
+    item: str
+    title: str
+    publish: Callable[[], Awaitable[None]]
+
+
+@value_class
 class PayloadContent:
     """An item's content of `size` bytes: `chunks` gives exactly those from `first` on, before `last` (None:
     the end), each chunk verified; `name` a file name."""
@@ -159,8 +168,18 @@ class ItemsService(Protocol):
     async def small_picture(self, ref: str) -> bytes | None:
         """A small JPEG of a picture, or of the cover of a recording; None where there is none here."""
 
+    async def upload(self, request: PublishRequest) -> Upload:
+        """Prepare a file that a note is going to show."""
+
     async def payload(
-        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, hidden: bool = False
+        self,
+        ref: str,
+        *,
+        timeout_s: float,
+        first: int = 0,
+        last: int | None = None,
+        hidden: bool = False,
+        saves: bool = False,
     ) -> PayloadContent:
         """The item's content, or those bytes of it; `timeout_s` bounds the wait for the first one."""
 

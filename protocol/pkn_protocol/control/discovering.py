@@ -15,10 +15,12 @@ MOST_RELATED = 100
 
 @dataclass(frozen=True, slots=True)
 class WhoRequest:
-    """`query` as in a query: words, "a phrase", -without."""
+    """`query` as in a query: words, "a phrase", -without. `private`: whether the user's private items
+    count."""
 
     query: str
     limit: int = DEFAULT_EXPERTS
+    private: bool = True
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,11 +21,13 @@ PAUSED = "paused"
 @dataclass(frozen=True, slots=True)
 class FollowRequest:
     """Import the folder `path` (absolute), then follow it. A folder that is followed already is imported
-    again. Without `audience` and `rest_s` it keeps its own, or gets the defaults."""
+    again. Without `audience` and `rest_s` it keeps its own, or gets the defaults. `widen`: the user's yes to
+    more readers than files had; it counts for this import alone."""
 
     path: str
     audience: str | None = None
     rest_s: float | None = None
+    widen: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.work import AttachmentOutcome
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
@@ -19,8 +20,9 @@ class PublishRequest:
 
     `secret`: also what holds keys or passwords, which is refused otherwise unless it is private. `copy`: keep
     the content of `path` here, so that the file need not stay; MOST_COPIED_BYTES at most. `keep_metadata`: a
-    picture or a film keeps what its camera wrote into it, the place among it, also for others. `fetch`:
-    read the page of a bookmark, for its title, an excerpt and its words.
+    picture or a film keeps what its camera wrote into it, the place among it, also for others. `fetch`: read
+    the page of a bookmark, for its title, an excerpt and its words. `widen`: the user's yes to more readers
+    than it had. If it is null, `secret` counts as that yes.
     """
 
     path: str | None = None
@@ -36,6 +38,7 @@ class PublishRequest:
     copy: bool = False
     keep_metadata: bool = False
     fetch: bool = False
+    widen: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,11 +83,13 @@ class Published:
 
 @dataclass(frozen=True, slots=True)
 class Retracted:
-    """`id` is the item's, `retraction` the record that says so, `versions` how many were deleted here."""
+    """`id` is the item's, `retraction` the record that says so, `versions` how many were deleted here.
+    `attachments`: own pictures and files that the retracted texts showed."""
 
     id: str
     retraction: str
     versions: int
+    attachments: tuple[AttachmentOutcome, ...] = ()
 
 
 class TextState(StrEnum):

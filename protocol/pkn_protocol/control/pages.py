@@ -38,12 +38,14 @@ class Merged:
 @dataclass(frozen=True, slots=True)
 class CutRequest:
     """One of `path` (absolute) and `text`. Without `audience` a cutting of a sealed item keeps its readers if
-    the item is the user's, and else is private."""
+    the item is the user's, and else is private. `widen`: the user's yes to more readers than their own item
+    has."""
 
     path: str | None = None
     text: str | None = None
     title: str | None = None
     audience: str | None = None
+    widen: bool = False
 
 
 @dataclass(frozen=True, slots=True)

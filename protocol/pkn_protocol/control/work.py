@@ -11,7 +11,8 @@ class ImportRequest:
     """`paths` are absolute files and folders; `dry_run` counts and writes nothing. `again`: also what was
     retracted since it was imported. `everything`: also files that an import leaves out (secrets, caches, what
     ignore files name); `also` names those of them to take where it is not everything. Without `audience` a
-    file that was imported keeps its item's. `keep_metadata`: as in PublishRequest."""
+    file that was imported keeps its item's. `keep_metadata`: as in PublishRequest. `widen`: the user's yes to
+    more readers than files had."""
 
     paths: tuple[str, ...]
     audience: str | None = None
@@ -20,6 +21,7 @@ class ImportRequest:
     everything: bool = False
     also: tuple[str, ...] = ()
     keep_metadata: bool = False
+    widen: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,12 +56,16 @@ class IgnoredFile:
 class LeftItem:
     """An item that stays as it is, for `audience`, though its file became one for `now`: an item's audience
     cannot change. `id` is the item's. Items that more people have than `now` are told until they are
-    retracted; `now` is `nobody` for a secret that an import leaves out."""
+    retracted; `now` is `nobody` for a secret that an import leaves out. `widened`: the file's new item has
+    readers that this one lacks. `too_wide`: this item has readers that the file no longer allows; older
+    daemons do not say."""
 
     path: str
     id: str
     audience: str
     now: str
+    widened: bool = False
+    too_wide: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +124,8 @@ class ImportSummary:
     leaves out, each with the reason. `with_place` counts pictures and films for others that may still say
     where they were taken. `exports` are files of other programs; their entries have paths below the file.
     `feeds` counts new feeds of OPML files; what they bring comes later. `bundles` are files of records, which
-    are not counted elsewhere; in a dry run they are only named."""
+    are not counted elsewhere; in a dry run they are only named. `withheld`: files that get more readers only
+    with `widen`; `notes` says so of each."""
 
     imported: int
     unchanged: int
@@ -136,6 +143,7 @@ class ImportSummary:
     exports: tuple[FoundExport, ...] = ()
     bundles: tuple[ImportedBundle, ...] = ()
     feeds: int = 0
+    withheld: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,12 +171,25 @@ class RetractedItem:
 
 
 @dataclass(frozen=True, slots=True)
+class AttachmentOutcome:
+    """A picture or file of a retracted note. `outcome` is `retracted`, `narrowed` or `kept`, and `note` says
+    that in words, with the reason."""
+
+    id: str
+    title: str
+    outcome: str
+    note: str
+
+
+@dataclass(frozen=True, slots=True)
 class RetractSummary:
-    """`readers` is how many people could read what was for `trusted`."""
+    """`readers` is how many people could read what was for `trusted`. `attachments`: own pictures and files
+    that the retracted texts showed."""
 
     items: tuple[RetractedItem, ...]
     readers: int
     dry_run: bool = False
+    attachments: tuple[AttachmentOutcome, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -99,7 +99,11 @@ async def _content(request: web.Request) -> web.StreamResponse:
     """The bytes of a content. What a browser could run is saved instead of shown."""
     first, last = byte_range(request)
     content = await request.app[FACE].services.items.payload(
-        request.match_info["item"], timeout_s=_CONTENT_SECONDS, first=first, last=last
+        request.match_info["item"],
+        timeout_s=_CONTENT_SECONDS,
+        first=first,
+        last=last,
+        saves="save" in request.query,
     )
     shown = content.media_type in PICTURES or content.media_type.startswith(_IN_PLACE)
     policy = _CONTENT_POLICY if content.media_type != "application/pdf" else "default-src 'none'"

@@ -85,6 +85,7 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
         tags=typed_tags(field(fields, "tags")),
         audience=field(fields, "to") or None,
         fetch=not field(fields, "offline"),
+        widen=bool(field(fields, "widen")),
     )
     return {"kept": await face.services.items.publish(wanted)}
 
@@ -149,12 +150,16 @@ async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
         raise DomainError(
             ErrorCode.CONFLICT, "this folder is followed already", "choose its readers to change them"
         )
-    wanted = ImportRequest((path,), field(fields, "to") or None, dry_run=True)
+    wanted = ImportRequest((path,), field(fields, "to") or None, dry_run=True, widen=True)
     return {"plan": await _summary(face.services.work.import_paths(wanted)), "planned": wanted}
 
 
 async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
-    wanted = FollowRequest(await asyncio.to_thread(_folder, fields), field(fields, "to") or None)
+    wanted = FollowRequest(
+        await asyncio.to_thread(_folder, fields),
+        field(fields, "to") or None,
+        widen=bool(field(fields, "widen")),
+    )
     return {"followed": await _summary(face.services.folders.follow(wanted))}
 
 

@@ -15,10 +15,11 @@ from aiohttp import web
 from multidict import MultiMapping
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, ItemDetail, Published, PublishRequest, TextState
+from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pknd.base.errors import DomainError
+from pknd.base.services import Upload
 from pknd.faces.control.replies import explained
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.words import listed
@@ -70,7 +71,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say who can read it")
     if not (text.strip() or title):
         return await _sheet(request, _texts(fields), trouble="There is nothing to publish yet.")
-    files: list[tuple[str, Published]] = []
+    files: list[tuple[str, Upload]] = []
     try:
         if any(isinstance(file, web.FileField) for file in fields.getall("files", [])):
             await asyncio.to_thread(_check_same_readers, text, audience)
@@ -87,10 +88,10 @@ async def _write(request: web.Request) -> web.StreamResponse:
         published = await face.services.items.publish(wanted)
     except (DomainError, OSError) as error:
         # What was written stays in the form; its files have to be chosen again.
-        for _, one in files:
-            await face.services.items.retract(one.id)
         told = explained(error, request)
         return await _sheet(request, _texts(fields), trouble=_with_lost(told.message, files), code=told.code)
+    for _, one in files:
+        await one.publish()
     return go_to(f"/items/{published.item}")
 
 
@@ -106,9 +107,9 @@ def _check_same_readers(text: str, chosen: str) -> None:
 
 
 async def _upload(
-    face: Face, fields: MultiMapping[Any], audience: str, done: list[tuple[str, Published]]
+    face: Face, fields: MultiMapping[Any], audience: str, done: list[tuple[str, Upload]]
 ) -> None:
-    """Publish the files of a form for those who can read the note; each joins `done` with its name.
+    """Prepare the files of a form for those who can read the note; each joins `done` with its name.
 
     A file that only a hidden comment names stays private.
     """
@@ -121,11 +122,11 @@ async def _upload(
             path = Path(folder) / _short(PurePath(file.filename.replace("\\", "/")).name or "file")
             await asyncio.to_thread(_save, file.file, path)
             readers = PRIVATE if path.name in text and path.name not in shared else audience
-            wanted = PublishRequest(path=str(path), audience=readers, copy=True)
-            done.append((path.name, await face.services.items.publish(wanted)))
+            wanted = PublishRequest(path=str(path), audience=readers, widen=bool(field(fields, "widen")))
+            done.append((path.name, await face.services.items.upload(wanted)))
 
 
-def _with_lost(trouble: str, files: Sequence[tuple[str, Published]]) -> str:
+def _with_lost(trouble: str, files: Sequence[tuple[str, Upload]]) -> str:
     """Add the files to choose again: a form comes back without them."""
     return f"{trouble}. Add {listed([name for name, _ in files])} again." if files else trouble
 
@@ -142,7 +143,7 @@ def _save(source: IO[bytes], path: Path) -> None:
         copyfileobj(source, target)
 
 
-def _with_pictures(text: str, files: Sequence[tuple[str, Published]]) -> str:
+def _with_pictures(text: str, files: Sequence[tuple[str, Upload]]) -> str:
     """Let a text name the items that its files have become; one that it does not mention comes last."""
     for name, file in files:
         address = f"pkn:{file.item}"
@@ -214,7 +215,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     ref = request.match_info["item"]
     fields = await face.form(request)
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
-    files: list[tuple[str, Published]] = []
+    files: list[tuple[str, Upload]] = []
     try:
         if _takes_files(detail):
             await _upload(face, fields, detail.audience, files)
@@ -226,11 +227,10 @@ async def _edit(request: web.Request) -> web.StreamResponse:
         )
         published = await face.services.items.edit(ref, change)
     except (DomainError, OSError) as error:
-        for _, one in files:
-            await face.services.items.retract(one.id)
-        return await _edit_sheet(
-            request, detail, _texts(fields), _with_lost(explained(error, request).message, files)
-        )
+        told = explained(error, request)
+        return await _edit_sheet(request, detail, _texts(fields), _with_lost(told.message, files), told.code)
+    for _, one in files:
+        await one.publish()
     return go_to(f"/items/{published.item}")
 
 
@@ -241,7 +241,7 @@ def _takes_files(item: ItemDetail) -> bool:
 
 
 async def _edit_sheet(
-    request: web.Request, detail: ItemDetail, values: Mapping[str, str], trouble: str = ""
+    request: web.Request, detail: ItemDetail, values: Mapping[str, str], trouble: str = "", code: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
     told = await face.readers(detail, await face.near())
@@ -253,6 +253,7 @@ async def _edit_sheet(
         values=values,
         readers=told,
         takes_files=_takes_files(detail),
+        code=code,
         trouble=trouble,
     )
 

@@ -101,6 +101,8 @@ def with_noted_fields(captured: Captured, path: Path) -> Captured:
     noted = read_note(path.parent).files.get(os.fsencode(path.name).decode("utf-8", "replace"))
     if noted is None or (said := noted.fields) is None:
         return captured
+    if captured.audience is None and said.audience not in ("public", "trusted", "private"):
+        captured = replace(captured, audience="private", circle=said.audience)
     return replace(
         captured,
         kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else captured.kind,

@@ -16,9 +16,11 @@ from pknd.formats.capture.files import capture_file
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.planning import kept_links
+from pknd.library.authoring.publish import title_from
 from pknd.library.authoring.publisher import Draft
-from pknd.social.trust.audiences import audience_of, widens
+from pknd.social.trust.audiences import audience_of, check_widening, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
@@ -26,7 +28,7 @@ _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
 
 
 def capture_cutting(held: Held, request: CutRequest) -> Captured:
-    """Read the text of a cutting; what it does not say of itself it takes from the item. Blocking.
+    """Read the text of a cutting; blocking.
 
     Raises:
         DomainError: the item or the file is no text, or nothing is in it.
@@ -46,22 +48,34 @@ def capture_cutting(held: Held, request: CutRequest) -> Captured:
     return replace(
         captured,
         kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
-        title=request.title or captured.stated_title or captured.heading or item.title,
+        title=request.title or captured.stated_title or captured.heading or "",
         name=None,
-        tags=captured.tags or item.tags,
         lang=captured.lang or item.lang,
     )
 
 
 def cutting_draft(
-    db: sqlite3.Connection, held: Held, captured: Captured, request: CutRequest, *, me: AuthorId, default: str
+    db: sqlite3.Connection,
+    held: Held,
+    captured: Captured,
+    request: CutRequest,
+    *,
+    people: PeopleView,
+    default: str,
 ) -> tuple[Draft, tuple[str, ...]]:
     """The item to write, and what to tell of its readers.
 
     Raises:
-        DomainError: it would show somebody's words to more people than their author did.
+        DomainError: it would show somebody's words to more people than their author did, or needs a yes.
     """
-    audience, notes = _readers(held, captured, request.audience, me=me, default=default)
+    audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
+    was, item = held.record.audience or PUBLIC, held.record.body
+    check_widening(people, "this text", was, audience, confirmed=request.widen)
+    if isinstance(item, Item) and not widens(was, audience, people):
+        captured = replace(captured, title=captured.title or item.title, tags=captured.tags or item.tags)
+    else:
+        # The yes is for the part that the user chose, not for the item's title and tags.
+        captured = replace(captured, title=captured.title or title_from(captured.text or ""))
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
     before = held.record.body.links if isinstance(held.record.body, Item) else ()

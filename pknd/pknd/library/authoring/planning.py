@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
-from contextlib import suppress
-from dataclasses import replace
+from dataclasses import field, replace
 from pathlib import Path
 
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import LINKS
@@ -25,31 +25,46 @@ from pknd.library.authoring.payloads import is_content_of
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.sources import ADDED_TO, SHARED_WITH_PLACE, is_here, note_on_import, note_on_place
 from pknd.library.authoring.successors import replaced_by_next
-from pknd.social.trust.audiences import audience_of, width
-from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
+from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get, versions
-from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file, was_retracted
+from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = "as before"
 """The reason for an audience that only an earlier version gives."""
+SAVED = "pkn wrote it from items with fewer readers"
 
 
 @value_class
 class Readers:
     """For whom a file is meant: `asked` for by the request, `stated` by its text with the `reason`, at `most`
     those who may read a note that shows it; `default` where nobody says it. `keeps`: without a stated one an
-    item keeps its audience, whatever is asked for."""
+    item keeps its audience, whatever is asked for. `saved`: pkn wrote it from items for these readers.
+    `widen`: the user has said yes to more readers than it had."""
 
     default: str
     asked: str | None = None
     stated: str | None = None
     reason: str = ""
-    most: str | None = None
+    most: frozenset[str] | None = None
     keeps: bool = False
+    saved: str | None = None
+    widen: bool = False
+    people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """The audience of a file that was for `before`, and why it is not the one that was asked for.
+        """Decide the audience of a file that was for `before`, and why it is not the requested one."""
+        found, why = self.wanted(before)
+        if before is None or self.widen or not widens(before, found, self.people):
+            return found, why
+        if found == self.stated and widens(found, before, self.people):
+            return PRIVATE, "its text names other readers than before"
+        return before, AS_BEFORE
+
+    def wanted(self, before: str | None) -> tuple[str, str]:
+        """Find what `audience` gives once the user has said yes.
 
         Raises:
             DomainError: an audience that does not exist.
@@ -60,8 +75,11 @@ class Readers:
         why = "" if found == wished else AS_BEFORE
         if self.stated is not None and found == self.stated != wished:
             why = self.reason or f"its text says {self.stated}"
-        if self.most not in (None, found) and width(self.most) <= width(found):
-            return self.most, f"only notes for {self.most} show it"
+        if self.most is not None and (most := at_most(found, self.most)) != found:
+            label = most if self.people is None else audience_label(self.people, most)
+            found, why = most, f"only notes for {label} show it"
+        if self.saved is not None and widens(self.saved, found, self.people):
+            return PRIVATE if widens(found, self.saved, self.people) else self.saved, SAVED
         return found, why
 
 
@@ -71,7 +89,7 @@ class Plan:
 
     `source` is what it was published as, at its place or before it was moved; `before` the version that the
     next one goes on from, None for a new item; `left` the item that stays with another audience. `is_same`:
-    there is nothing to write. `is_retracted`: it was taken back and is not to come again unasked.
+    there is nothing to write.
     """
 
     file: SourceFile
@@ -81,7 +99,6 @@ class Plan:
     before: Cid | None = None
     left: str | None = None
     is_same: bool = False
-    is_retracted: bool = False
 
     @property
     def moved_from(self) -> Path | None:
@@ -101,7 +118,6 @@ def plan_file(
     readers: Readers,
     source: Source | None,
     *,
-    again: bool = True,
     traces: bool = False,
 ) -> Plan:
     """Plan a file that was published as `source`. `traces`: it is to have what a camera wrote into it.
@@ -115,8 +131,7 @@ def plan_file(
     held = None if source is None else get(db, source.record)
     if source is None or held is None or not isinstance(held.record.body, Item):
         audience, why = readers.audience(None)
-        gone = source is None and not again and was_retracted(db, file.path, file.digest)
-        return Plan(file, audience, why, source, is_retracted=gone)
+        return Plan(file, audience, why, source)
     was = held.record.audience or PUBLIC
     audience, why = readers.audience(was)
     if audience != was:
@@ -165,7 +180,7 @@ def next_version(
     )
     note = None
     if plan.source.digest == ADDED_TO:
-        captured = _added_to(db, files, newest.record, captured, title=title)
+        captured, note = _added_to(db, files, newest.record, captured, title=title)
     elif plan.source.digest == SHARED_WITH_PLACE:
         note = note_on_place(item)
     elif not came_of_file(db, item, newest.record.id):
@@ -178,19 +193,24 @@ def next_version(
 
 def _added_to(
     db: sqlite3.Connection, files: BlockFiles, before: Record, captured: Captured, *, title: str
-) -> Captured:
+) -> tuple[Captured, str | None]:
     """Keep the note that a bookmark had before, and its title unless that is only the address."""
-    old, text = "", captured.text or ""
+    old, text, note = "", captured.text or "", None
     if isinstance(before.body, Item):
-        with suppress(DomainError):
+        try:
             old = note_of(db, files, before.body)
+        except DomainError:
+            note = Notice(
+                "its earlier note could not be read, and stays in the version before",
+                NextStep(Step.SHOW_HISTORY, {"item": cid_text(before.item_id)}),
+            )
         if before.body.title in (captured.url or ""):
             captured = replace(captured, title=title)
     if not old or old in text:
-        return captured
+        return captured, note
     text = f"{text}\n\n{old}".strip()
     data = text.encode("utf-8", "replace")
-    return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data))
+    return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data)), note
 
 
 def lacks_links(db: sqlite3.Connection, plan: Plan, links: Collection[Cid]) -> bool:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import field, replace
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
@@ -22,6 +23,7 @@ from pknd.formats.capture.files import capture_file, shown
 from pknd.formats.capture.language import LANGUAGE_HINT, language_tag
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.formats.capture.tags import clean_tags
+from pknd.library.authoring.attachments import attachments_of
 from pknd.library.authoring.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
 from pknd.library.authoring.hidden import as_written
 from pknd.library.authoring.link_targets import linked_items, names_of
@@ -29,12 +31,13 @@ from pknd.library.authoring.places import canonical
 from pknd.library.authoring.planning import Readers, kept_links, next_version, plan_file
 from pknd.library.authoring.publisher import Draft, Made, Publisher
 from pknd.library.authoring.returned_items import ReturnedItems
+from pknd.library.authoring.saved_files import SavedFiles
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.sources import file_now, source_of
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.authoring.successors import replaced_by_next
 from pknd.library.authoring.web_pages import WebPage
-from pknd.social.trust.audiences import audience_of
+from pknd.social.trust.audiences import audience_label, audience_of, check_widening
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -92,7 +95,7 @@ def capture_given(request: PublishRequest) -> Given:
     if request.text is not None and len(given) == 1:
         captured = capture_markdown(request.text, fallback_title="")
         # Of what its author wrote no line is the title before the front matter is told from it.
-        titled = replace(captured, title=captured.title or _first_line(without_comments(captured.text or "")))
+        titled = replace(captured, title=captured.title or title_from(captured.text or ""))
         return Given(_with_fields(titled, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
@@ -117,14 +120,16 @@ def _copied(captured: Captured) -> Captured:
 
 
 def prepare(
-    store: Store, publisher: Publisher, request: PublishRequest, page: WebPage, *, me: AuthorId, default: str
+    store: Store, publisher: Publisher, request: PublishRequest, page: WebPage, *, default: str
 ) -> Unchanged | tuple[ToWrite, Made | None]:
     """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
     given = replace(_with_circles(capture_given(request), publisher.people, request.audience), page=page)
     lang = publisher.default_lang
     planned = store.read_now(
-        lambda db: plan(db, store.files, given, request, me=me, default=default, default_lang=lang)
+        lambda db: plan(
+            db, store.files, given, request, people=publisher.people, default=default, default_lang=lang
+        )
     )
     if isinstance(planned, Unchanged):
         return planned
@@ -146,31 +151,39 @@ def plan(
     given: Given,
     request: PublishRequest,
     *,
-    me: AuthorId,
+    people: PeopleView,
     default: str,
     default_lang: str,
 ) -> ToWrite | Unchanged:
     """Decide what to write. A file or bookmark keeps its audience unless the request names another."""
+    me = people.me
+    check = partial(
+        check_widening,
+        people,
+        repr(given.captured.title),
+        confirmed=request.secret if request.widen is None else request.widen,
+    )
     captured, file, alone = given.captured, given.file, given.alone
     links = kept_links(linked_items(db, captured, None if file is None else file.path), None)
     if file is None or alone is None:
         if (url := request.url) is not None:
             again = own_bookmark(db, me, url, kind=captured.kind, audience=request.audience)
             if again is not None:
-                return _bookmark_again(db, files, given, request, again, default_lang)
+                ready = _bookmark_again(db, files, given, request, again, default_lang)
+                if isinstance(ready, ToWrite):
+                    check(again.record.audience or PUBLIC, ready.draft.audience)
+                return ready
             return _new_bookmark(db, given, request, default, default_lang)
-        return ToWrite(
-            Draft(
-                captured,
-                audience_of(request.audience, captured.audience, default),
-                links=links,
-                traces=request.keep_metadata,
-            )
-        )
+        audience = audience_of(request.audience, captured.audience, default)
+        if request.path is not None:
+            check(SavedFiles(db).limit(db, captured, None) or PUBLIC, audience)
+        return ToWrite(Draft(captured, audience, links=links, traces=request.keep_metadata))
     source, returned = source_of(db, file), ReturnedItems(db, me)
     source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
-    readers = Readers(default, request.audience, captured.audience)
+    readers = Readers(default, request.audience, captured.audience, widen=True)
     planned = plan_file(db, file, readers, source, traces=request.keep_metadata)
+    if planned.before is None:
+        check(planned.left or SavedFiles(db).limit(db, alone, source) or PUBLIC, planned.audience)
     newest = None if planned.before is None else get(db, planned.before)
     if newest is not None and planned.is_same and _says_all(newest.record, request):
         moved = planned.moved_from
@@ -178,7 +191,8 @@ def plan(
     draft, note = next_version(db, files, planned, alone, default_lang=default_lang)
     notes = [] if note is None else [note]
     if planned.left is not None and source is not None:
-        notes.append(_note_on_other(planned.left, source.item))
+        shown_too = sum(one.now != one.audience for one in attachments_of(db, [source.item], people))
+        notes.append(_note_on_other(audience_label(people, planned.left), source.item, shown_too))
     draft = replace(
         draft,
         captured=_with_fields(draft.captured, request),
@@ -265,9 +279,10 @@ def _held_back(given: Given, request: PublishRequest) -> str | None:
     return IN_PRIVATE_NETWORK if given.page.is_private else private_reason(request.url or "")
 
 
-def _note_on_other(audience: str, item: Cid) -> str:
+def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:
+    along = f", with its {'attachment' if attachments == 1 else 'attachments'}" if attachments else ""
     return Notice(
-        f'the earlier item with the audience "{audience}" stays',
+        f'the earlier item with the audience "{audience}" stays{along}',
         NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)}),
     )
 
@@ -306,6 +321,7 @@ def given_language(given: str | None) -> str | None:
         raise DomainError(ErrorCode.BAD_REQUEST, str(error), f"give {LANGUAGE_HINT}") from None
 
 
-def _first_line(text: str) -> str:
-    first = first_line(text, strip="#") or "Untitled"
+def title_from(text: str) -> str:
+    """Make a title of a text's first line."""
+    first = first_line(without_comments(text), strip="#") or "Untitled"
     return first if len(first) <= 80 else first[:79] + "…"

@@ -187,7 +187,7 @@ class Remarks:
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
         """Publish a bookmark of a feed's entry. Its text is the site's, and stays here."""
-        store, me = self._env.store, self._env.keys.author
+        store = self._env.store
         if reason := "it has no web address" if item.url is None else private_reason(item.url):
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -196,10 +196,9 @@ class Remarks:
             )
         await asyncio.to_thread(_check_secret, note, audience)
         page = await store.read(lambda db: entry_page(item.title, note_of(db, store.files, item)))
-        wanted = PublishRequest(url=item.url, text=note or None, audience=audience)
-        ready = await asyncio.to_thread(
-            prepare, store, self._publisher, wanted, page, me=me, default=audience
-        )
+        # Nothing of an earlier bookmark for other readers is in this one.
+        wanted = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
+        ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, page, default=audience)
         if isinstance(ready, Unchanged):
             return self._told(ready.record, held, unchanged=True)
         [made] = await self._publisher.publish([ready[0].draft])

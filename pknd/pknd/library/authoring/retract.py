@@ -5,30 +5,48 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Retracted
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest, RetractSummary
+from pkn_protocol.control.work import (
+    AttachmentOutcome,
+    Progress,
+    RetractedItem,
+    RetractRequest,
+    RetractSummary,
+)
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
+from pknd.library.authoring.attachments import Attachment, attachments_of
+from pknd.library.authoring.carry_over import stored_text
+from pknd.library.authoring.fingerprints import fingerprint
+from pknd.library.authoring.narrowing import narrow
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_record, split_version
-from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
-from pknd.storage.store.sources.source_files import source_at, sources_below
+from pknd.storage.store.sources.source_files import (
+    SourceFile,
+    note_retracted_text,
+    source_at,
+    sources_below,
+    sources_of,
+)
 
 _AT_ONCE = 32
 """Retractions written together: they share transactions and syncs."""
@@ -53,9 +71,11 @@ class Retracting:
     async def one(self, ref: str) -> Retracted:
         """Retract the item or remark that a reference names; returns when its traces are erased."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
+        attachments = await self._attachments([planned])
+        followed = tuple([await self._follow(one) for one in attachments])
         done = await self._retract(planned)
         await self._env.store.erase_traces()
-        return Retracted(done.id, done.retraction, done.versions)
+        return Retracted(done.id, done.retraction, done.versions, attachments=followed)
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Retract all that a request names, the newest first; a dry run says what that is.
@@ -65,26 +85,67 @@ class Retracting:
         """
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
+        attachments = await self._attachments(planned)
         readers = len(self._people.view.trusted)
         if request.dry_run:
             told = (
                 RetractedItem(cid_text(one.item), one.title, self._readers(one), one.versions)
                 for one in planned
             )
-            yield RetractSummary(tuple(told), readers, dry_run=True)
+            yield RetractSummary(
+                tuple(told), readers, dry_run=True, attachments=tuple(map(self._outcome, attachments))
+            )
             return
         done: list[RetractedItem] = []
         yield Progress(0, len(planned))
+        followed = []
+        # They come first: once a note is gone, a second call would not find them.
+        for attachment in attachments:
+            followed.append(await self._follow(attachment))
+            yield Progress(0, len(planned), attachment.item.title)
         for at in range(0, len(planned), _AT_ONCE):
             done += await asyncio.gather(*map(self._retract, planned[at : at + _AT_ONCE]))
             yield Progress(len(done), len(planned), done[-1].title)
         if done:
             await self._env.store.erase_traces()
-        yield RetractSummary(tuple(done), readers)
+        yield RetractSummary(tuple(done), readers, attachments=tuple(followed))
+
+    async def _attachments(self, planned: Sequence[_Planned]) -> list[Attachment]:
+        items, view = [one.item for one in planned], self._people.view
+        return await self._env.store.read(lambda db: attachments_of(db, items, view))
+
+    async def _follow(self, one: Attachment) -> AttachmentOutcome:
+        """Take an attachment from the readers to whom no note shows it any more."""
+        outcome = self._outcome(one)
+        if one.now == one.audience:
+            return outcome
+        if one.now is not None:
+            try:
+                await narrow(self._env.store, self._publisher, one, one.now)
+            except DomainError as error:
+                return replace(outcome, outcome="kept", note=f"keeps its readers: {error.message}")
+        await self._retract(await self._env.store.read(lambda db: _planned(db, one.held)))
+        return outcome
+
+    def _outcome(self, one: Attachment) -> AttachmentOutcome:
+        told = partial(AttachmentOutcome, cid_text(one.held.record.item_id), one.item.title)
+        if one.now is None:
+            return told("retracted", "is retracted with its note")
+        readers = readers_in_words(self._people.view, one.now)
+        if one.now != one.audience:
+            return told("narrowed", f"is for {readers} from now on, like the notes that still show it")
+        reason = "it was published on its own" if one.is_standalone else "another note shows it"
+        return told("kept", f"stays for {readers}: {reason}")
 
     async def _retract(self, one: _Planned) -> RetractedItem:
+        texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=one.item))
+
+        def remember(db: sqlite3.Connection) -> None:
+            for file, text in texts:
+                note_retracted_text(db, file, text)
+
         record, outcome = await self._publisher.write_record(
-            "retraction", Retraction(), audience=one.audience, item=one.item
+            "retraction", Retraction(), audience=one.audience, item=one.item, along=remember
         )
         return RetractedItem(
             cid_text(one.item), one.title, self._readers(one), outcome.removed, cid_text(record.id)
@@ -136,6 +197,17 @@ class Retracting:
                 NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)}),
             )
         return held
+
+
+def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
+    """Take the fingerprints by which an item's files are known after they were renamed and changed."""
+    return [
+        (source.file, fingerprint(captured.text))
+        for source in sources_of(db, item)
+        if (held := get(db, source.record))
+        and (captured := stored_text(db, files, held.record))
+        and captured.text
+    ]
 
 
 def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:

@@ -13,9 +13,11 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
+from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.authoring.references import find_item
+from pknd.library.authoring.saved_files import allowed_by, note_saved
 from pknd.network.contents.content import opened
 from pknd.network.contents.fetcher import Fetcher, SharedDownload
 from pknd.network.contents.originals import readopt
@@ -61,10 +63,10 @@ class ContentReader:
             raise _unreachable(None)
 
     async def payload(
-        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None
+        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
     ) -> PayloadContent:
         """Read the bytes from `first` on, before `last` (None: the end); the first chunk is here on
-        return."""
+        return. `saves`: they may become a file."""
         held, item, payload = await self._item(ref)
         first = min(first, payload.size)
         last = payload.size if last is None else min(last, payload.size)
@@ -76,6 +78,11 @@ class ContentReader:
         except TimeoutError:
             await chunks.aclose()
             raise _unreachable(lost) from None
+        if saves and not first and last == payload.size:
+            audience = allowed_by(held.record, self._env.keys.author)
+            await note_saved(
+                self._env.store, begin, last, audience, item=held.record.item_id, is_text=is_text(payload)
+            )
         return PayloadContent(
             payload.type, payload.size, item.name, _with(begin, chunks), first, max(first, last)
         )

@@ -36,11 +36,11 @@ def with_hidden(
 async def own_payload(
     store: Store, contents: ContentReader, ref: str, *, timeout_s: float, first: int, last: int | None
 ) -> PayloadContent:
-    """Read a content, or those bytes of it, as the user wrote it."""
+    """Read a content, or those bytes of it, as the user wrote it, for a file of theirs."""
     insertions = await store.read(lambda db: insertions_of(db, find_item(db, ref).record))
     if not insertions:
-        return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last)
-    shared = await contents.payload(ref, timeout_s=timeout_s)
+        return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)
+    shared = await contents.payload(ref, timeout_s=timeout_s, saves=True)
     whole = inserted(b"".join([chunk async for chunk in shared.chunks]), insertions)
     first, part = min(first, len(whole)), whole[first:last]
 

@@ -94,14 +94,14 @@ class Pages:
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish a part of an item as one's own, with where it comes from."""
-        store, me, default = self._env.store, self._env.keys.author, self._config.config.default_audience
+        store, default = self._env.store, self._config.config.default_audience
         held = await store.read(lambda db: find_item(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         captured = await asyncio.to_thread(capture_cutting, held, request)
         captured = with_circle(captured, self._people.view, request.audience)
         draft, notes = await store.read(
-            lambda db: cutting_draft(db, held, captured, request, me=me, default=default)
+            lambda db: cutting_draft(db, held, captured, request, people=self._people.view, default=default)
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [made] = await self._publisher.publish([draft])

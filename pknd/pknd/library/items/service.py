@@ -7,6 +7,7 @@ import contextlib
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.errors import ErrorCode
@@ -30,8 +31,9 @@ from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
-from pknd.base.services import PayloadContent
+from pknd.base.services import PayloadContent, Upload
 from pknd.formats.capture.tags import clean_tags
+from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.edit import edited, links_after
 from pknd.library.authoring.payloads import keeps_place
@@ -61,6 +63,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts, versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
+from pknd.storage.store.sources.standalone import note_standalone
 
 RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
 """What is like an item, at most so many."""
@@ -107,29 +110,51 @@ class Items:
     async def publish(self, request: PublishRequest) -> Published:
         """Publish an item. A file or an address that is published already gets its next version, or none if
         it is unchanged."""
-        default, publisher, me = self._config.config.default_audience, self._publisher, self._env.keys.author
+        default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             page = await self._pages.fetch(request.url)
-        ready = await asyncio.to_thread(
-            prepare, self._env.store, publisher, request, page, me=me, default=default
-        )
+        ready = await asyncio.to_thread(prepare, self._env.store, publisher, request, page, default=default)
         if isinstance(ready, Unchanged):
             if ready.moved is not None:
                 old, new = ready.moved
                 await self._env.store.write(lambda db: move_source(db, old, new))
             if returned := ready.returned:
                 await self._env.store.write(lambda db: put_sources(db, returned))
+            await self._note_standalone(request, ready.record)
             return await self.told(ready.record, ready.notes, unchanged=True)
         planned, made = ready
         if made is None:
             [made] = await publisher.publish([planned.draft])
         else:
             await publisher.write([made])
+        await self._note_standalone(request, made.record)
         place = await asyncio.to_thread(self._note_on_place, made.draft)
         return await self.told(made.record, (*notes_on(made.draft.captured), *planned.notes, *place))
+
+    async def _note_standalone(self, request: PublishRequest, record: Record) -> None:
+        if request.path is not None and not request.path.lower().endswith(MARKUP):
+            await self._env.store.write(lambda db: note_standalone(db, record.item_id))
+
+    async def upload(self, request: PublishRequest) -> Upload:
+        """Sign a copy of a file for a note. Nothing is stored or sent until the note is accepted."""
+        audience = find_audience(self._people.view, request.audience or PRIVATE)
+        request, publisher = replace(request, audience=audience, copy=True), self._publisher
+        ready = await asyncio.to_thread(
+            prepare, self._env.store, publisher, request, WebPage(), default=PRIVATE
+        )
+        if isinstance(ready, Unchanged):
+            raise TypeError("a copy is always a new item")
+        draft, made = ready[0].draft, ready[1]
+        if made is None:
+            epochs = {draft.audience: await publisher.epoch(draft.audience)}
+            [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
+        along = partial(note_standalone, item=made.record.id, standalone=False)
+        return Upload(
+            cid_text(made.record.id), draft.captured.title, partial(publisher.write, [made], along=along)
+        )
 
     async def edit(self, ref: str, request: EditRequest) -> Published:
         me, store = self._env.keys.author, self._env.store
@@ -237,13 +262,20 @@ class Items:
         return await self._media.small_picture(held)
 
     async def payload(
-        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, hidden: bool = False
+        self,
+        ref: str,
+        *,
+        timeout_s: float,
+        first: int = 0,
+        last: int | None = None,
+        hidden: bool = False,
+        saves: bool = False,
     ) -> PayloadContent:
         if hidden:
             return await own_payload(
                 self._env.store, self.contents, ref, timeout_s=timeout_s, first=first, last=last
             )
-        return await self.contents.payload(ref, timeout_s=timeout_s, first=first, last=last)
+        return await self.contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=saves)
 
     def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
         return self.contents.fetch(ref, timeout_s=timeout_s)

@@ -20,6 +20,7 @@ from pknd.library.authoring.references import find_item
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.strangers import Strangers
+from pknd.social.trust.circles import PRIVATE
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -56,7 +57,7 @@ class Discovering:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Experts:
-            ranked, held = self._experts(db, self._parsed(db, request.query), view)
+            ranked, held = self._experts(db, self._parsed(db, request.query), view, private=request.private)
             return Experts(
                 request.query,
                 tuple(
@@ -97,11 +98,15 @@ class Discovering:
         return may_know(ranked, view.me, question.record.author)
 
     def _experts(
-        self, db: sqlite3.Connection, query: Query, view: PeopleView
+        self, db: sqlite3.Connection, query: Query, view: PeopleView, *, private: bool = True
     ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
         """Collect the people with what they published; questions do not count."""
         hits = self._matches(db, query, view, MATCHES)
-        known = [hit for hit in hits if hit.held.record.kind != "question"]
+        known = [
+            hit
+            for hit in hits
+            if hit.held.record.kind != "question" and (private or hit.held.record.audience != PRIVATE)
+        ]
         ranked = experts((h.held.record.author, h.held.record.id, h.rank.score) for h in known)
         return ranked, {hit.held.record.id: hit.held for hit in known}
 

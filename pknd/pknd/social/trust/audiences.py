@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
@@ -23,7 +23,7 @@ _OWNER_CHARS = 14
 _USE = "use trusted, public, private, a circle or a person"
 
 
-def width(audience: str) -> int:
+def _width(audience: str) -> int:
     """The place of an audience from narrow to wide: private, a circle or a person, trusted, public."""
     return _WIDTHS.get(audience, 1)
 
@@ -42,6 +42,33 @@ def widens(had: str, now: str, people: PeopleView | None = None) -> bool:
     return not (is_part and people.readers(now) <= people.readers(had))
 
 
+def at_most(audience: str, allowed: Collection[str]) -> str:
+    """Keep an audience that is within one of the `allowed` ones; else choose the widest of these."""
+    if all(widens(one, audience) for one in allowed):
+        return max(sorted(allowed), key=_width, default=PRIVATE)
+    return audience
+
+
+def check_widening(people: PeopleView, what: str, had: str, now: str, *, confirmed: bool) -> None:
+    """Refuse to give `what` more readers than it had, unless the user has confirmed that.
+
+    Raises:
+        DomainError: it needs a yes.
+    """
+    if not confirmed and widens(had, now, people):
+        raise DomainError(
+            ErrorCode.WIDENS,
+            f"{what} is for {readers_in_words(people, had)}, and would go to {readers_in_words(people, now)}",
+            NextStep(Step.CONFIRM_READERS),
+        )
+
+
+def readers_in_words(view: PeopleView, audience: str) -> str:
+    """Name an audience within a sentence."""
+    words = {PRIVATE: "you alone", TRUSTED: "trusted people", PUBLIC: "everybody"}
+    return words.get(audience) or audience_label(view, audience)
+
+
 def audience_of(asked: str | None, in_text: str | None, default: str) -> str:
     """Choose the audience of an item: the requested or default one, unless the text itself names fewer
     readers. Where text and request name different people, the item is private.
@@ -53,9 +80,9 @@ def audience_of(asked: str | None, in_text: str | None, default: str) -> str:
         if name is not None and not _is_audience(name):
             raise DomainError(code, f"there is no audience {name!r}", _USE)
     wished = asked or in_text or default
-    if in_text is None or in_text == wished or width(in_text) > width(wished):
+    if in_text is None or in_text == wished or _width(in_text) > _width(wished):
         return wished
-    return in_text if width(in_text) < width(wished) else PRIVATE
+    return in_text if _width(in_text) < _width(wished) else PRIVATE
 
 
 def _is_audience(name: str) -> bool:

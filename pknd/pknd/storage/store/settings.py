@@ -16,3 +16,9 @@ def put_setting(db: sqlite3.Connection, key: str, value: bytes) -> None:
 
 def remove_setting(db: sqlite3.Connection, key: str) -> None:
     db.execute("DELETE FROM setting WHERE key = ?", (key,))
+
+
+def settings_below(db: sqlite3.Connection, prefix: str) -> list[tuple[str, bytes]]:
+    """List the settings whose keys are a prefix and hexadecimal digits, by these digits."""
+    rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (prefix, prefix + "g"))
+    return [(key.removeprefix(prefix), bytes(value)) for key, value in rows]

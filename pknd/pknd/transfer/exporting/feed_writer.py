@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import did_key, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.base.services import ItemsService, QueryService
 from pknd.formats.html.renderer import Renderer, as_written
+from pknd.library.authoring.saved_files import note_saved
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
@@ -71,6 +72,10 @@ class FeedWriter:
         usable = [one for one in found if may_have(choice, one.audience)]
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
         return Chosen(choice, tuple(usable[: choice.limit]))
+
+    async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
+        """Remember the readers of a feed that is written to a file."""
+        await note_saved(self._env.store, text, len(text), find_audience(self._people.view, choice.audience))
 
     def labelled(self, choice: FeedChoice) -> FeedChoice:
         """Name the audience as the summaries of items do, however it was typed."""

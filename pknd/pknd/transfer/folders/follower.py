@@ -192,6 +192,7 @@ class Follower:
             keeps=True,
             renamed=self.missing.renamed,
             postponed=postponed,
+            left_out=self.others,
         )
         await self._note_empty([path for path in paths if not rested[path].size])
         failed: dict[str, str] = {}

@@ -26,7 +26,7 @@ from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Pr
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.places import canonical
-from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import (
@@ -83,7 +83,7 @@ class Folders:
             )
         summary = None
         chosen = Chosen([*found.changed.values(), *found.others], folder.usual)
-        asked = ImportRequest((str(folder.path),), folder.audience)
+        asked = ImportRequest((str(folder.path),), folder.audience, widen=request.widen)
         async with aclosing(self._importer.run(asked, chosen)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
@@ -156,7 +156,7 @@ class Folders:
             audience=before.audience
             if request.audience is None
             else find_audience(self._importer.people, request.audience),
-            usual=default,
+            usual=before.usual if widens(before.usual, default) else default,
             rest=before.rest if request.rest_s is None else request.rest_s,
             is_mount=await in_own_thread(lambda: os.path.ismount(path)),
         )

@@ -26,6 +26,8 @@ class Chosen:
     keeps: bool = False
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     postponed: Callable[[], Container[str]] = frozenset
+    left_out: Sequence[FoundFile] = ()
+    """Ignored files and folders that are not among `found`."""
 
 
 def walk_of(request: ImportRequest) -> Iterator[FoundFile]:

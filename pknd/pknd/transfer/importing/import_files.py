@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Iterator, Sequence
+from collections.abc import AsyncGenerator, Container, Iterable, Sequence
 from contextlib import aclosing, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.steps import NextStep, Notice, Step, joined
+from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import (
     FailedFile,
     FileNote,
@@ -27,14 +27,15 @@ from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
 from pknd.library.authoring.places import canonical
-from pknd.library.authoring.planning import AS_BEFORE, Plan, lacks_links, plan_file
+from pknd.library.authoring.planning import Plan, lacks_links, plan_file
 from pknd.library.authoring.publisher import Publisher
-from pknd.social.trust.audiences import audience_label, find_audience, width
+from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.source_files import describe_sources, move_source, put_sources
+from pknd.storage.store.sources.source_files import describe_sources, move_source, put_sources, source_at
+from pknd.storage.store.sources.standalone import note_standalone
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.exports import Exports
@@ -45,6 +46,7 @@ from pknd.transfer.importing.relinking import LateLinks, items_of, relink
 from pknd.transfer.importing.survey import Survey, begin_survey, failure
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.wide_audiences import left_for
+from pknd.transfer.importing.withheld import kept_narrow, withheld_files
 
 _READ_AT_ONCE = 128
 _MANY_FILES = 5000
@@ -139,7 +141,7 @@ class Importer:
         default = self._config.config.default_audience if chosen is None else chosen.usual
         survey = await self._env.store.read(
             lambda db: begin_survey(
-                db, roots, people=people, asked=request.audience, default=default, unfolded=unfolded
+                db, roots, people=people, request=request, default=default, unfolded=unfolded
             )
         )
         if chosen is not None:
@@ -154,7 +156,9 @@ class Importer:
             yield Progress(at + len(part), None, shown(part[-1]))
         if chosen is not None:
             await asyncio.to_thread(_leave_changed, survey, chosen)
+        await asyncio.to_thread(survey.add_left_out, [*left_out, *(chosen.left_out if chosen else ())])
         planned = await asyncio.to_thread(self._plan, survey, request)
+        withheld = await asyncio.to_thread(withheld_files, survey, people, refuses=chosen is None)
         writer = BatchWriter(
             self._env, self._publisher, pool, survey, planned.new, traces=request.keep_metadata
         )
@@ -166,6 +170,7 @@ class Importer:
             async with aclosing(writer.write(named)) as steps:
                 async for progress in steps:
                     yield progress
+            await self._note_standalone(survey, set(named), done.stored)
             late = [] if done.is_volume_full else [*planned.late, *done.late]
             async for step in relink(self._env, self._publisher, survey, late):
                 linked += step.linked
@@ -186,12 +191,13 @@ class Importer:
             dict(Counter(audience_label(people, one.audience) for one in new.values())),
             request.dry_run,
             tuple(planned.skipped),
-            (*_notes(survey, new), *_kept_narrow(new, request, chosen), *done.notes, *more),
+            (*_notes(survey, new), *withheld, *kept_narrow(survey, new, people), *done.notes, *more),
             tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
             linked,
             tuple(gone),
             _files(new, people) if request.dry_run else (),
             ignored=ignored_files(left_out),
+            withheld=tuple(one.path for one in withheld),
             with_place=0 if traces else _with_place(survey, new),
         )
 
@@ -208,10 +214,9 @@ class Importer:
                     one.file,
                     one.readers,
                     one.source,
-                    again=request.again,
                     traces=request.keep_metadata and survey.path(number) == one.file.path,
                 )
-                if plan.is_retracted:
+                if one.is_retracted:
                     planned.skipped.append(FileNote(shown(one.file.path), "it was retracted"))
                     continue
                 if plan.moved_from is not None:
@@ -228,6 +233,21 @@ class Importer:
 
         self._env.store.read_now(work)
         return planned
+
+    async def _note_standalone(self, survey: Survey, named: Container[Path], stored: Iterable[int]) -> None:
+        """Note the pictures and documents that the user named one by one, and that no note shows."""
+        files = (survey.files[number] for number in stored)
+        paths = [
+            one.file.path for one in files if one.is_shown and not one.readers.most and one.file.path in named
+        ]
+
+        def work(db: sqlite3.Connection) -> None:
+            for path in paths:
+                if (source := source_at(db, path)) is not None:
+                    note_standalone(db, source.item)
+
+        if paths:
+            await self._env.store.write(work)
 
     async def _note_same(self, planned: _Planned) -> None:
         """Note the present place and digest of unchanged files."""
@@ -272,18 +292,6 @@ def _notes(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
         for number, plan in new.items()
         for note in survey.files[number].notes
     ]
-
-
-def _kept_narrow(new: dict[int, Plan], request: ImportRequest, chosen: Chosen | None) -> Iterator[FileNote]:
-    """Tell of items that keep fewer readers than a new file gets, though their text no longer says so."""
-    if chosen is None or not chosen.keeps:
-        return
-    usual = request.audience or chosen.usual
-    for plan in new.values():
-        if plan.why == AS_BEFORE and width(plan.audience) < width(usual):
-            path = shown(plan.file.path)
-            step = NextStep(Step.IMPORT_FOR, {"file": path, "audience": usual})
-            yield FileNote(path, Notice(f"its item is still {plan.audience}, as before", step))
 
 
 def _with_place(survey: Survey, new: dict[int, Plan]) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Sequence
@@ -12,9 +11,10 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import capture_file
 from pknd.library.authoring.carry_over import stored_text
+from pknd.library.authoring.fingerprints import phrases
 from pknd.library.authoring.link_targets import names_of
 from pknd.library.authoring.sources import file_now, source_of
-from pknd.social.trust.audiences import width
+from pknd.social.trust.audiences import AUDIENCES, widens
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
@@ -22,11 +22,8 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 
 _LEAST_ALIKE = 0.5
 """Git's default for renamed files."""
-_PHRASE_WORDS = 3
-"""Texts in one language share many words, but few phrases."""
 _MOST_PAIRS = 200
 """Of each side, texts that are compared; a folder that was replaced whole is a new one."""
-_WORD = re.compile(r"\w+")
 
 
 def renamed_files(
@@ -61,7 +58,7 @@ def renamed_files(
     before = {
         path: text
         for path, one in waiting.items()
-        if width(audience_of_source(db, one) or PRIVATE) <= width(usual)
+        if not _is_wider(audience_of_source(db, one) or PRIVATE, usual)
         and (text := _text_before(db, files, one))
     }
     for path, captured in changed.items():
@@ -72,6 +69,11 @@ def renamed_files(
             found[path] = best
             del before[best]
     return found
+
+
+def _is_wider(audience: str, usual: str) -> bool:
+    # A note of a circle must be recognised: as a new file it would go to the folder's readers.
+    return widens(usual, audience) and (usual == PRIVATE or audience in AUDIENCES)
 
 
 def _text_before(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
@@ -85,10 +87,5 @@ def _likeness(before: str, now: str) -> float:
     if before in now:
         # A note of two words has no phrase.
         return 1.0
-    one, other = _phrases(before), _phrases(now)
+    one, other = Counter(phrases(before)), Counter(phrases(now))
     return (one & other).total() / max(min(one.total(), other.total()), 1)
-
-
-def _phrases(text: str) -> Counter[str]:
-    words = _WORD.findall(text.casefold())
-    return Counter(" ".join(words[at : at + _PHRASE_WORDS]) for at in range(len(words) - _PHRASE_WORDS + 1))

@@ -13,21 +13,24 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import joined
-from pkn_protocol.control.work import FailedFile
-from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
+from pkn_protocol.control.work import FailedFile, ImportRequest
 from pkn_protocol.records.ids import Cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files import shown
+from pknd.formats.capture.folder import FoundFile
+from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
+from pknd.library.authoring.fingerprints import Fingerprints
 from pknd.library.authoring.link_targets import hrefs_of, named_item, names_of, vault_of, widest
 from pknd.library.authoring.names import Names
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.planning import Readers
 from pknd.library.authoring.returned_items import ReturnedItems
+from pknd.library.authoring.saved_files import SavedFiles
 from pknd.library.authoring.sources import digest_of, file_now, source_of
 from pknd.library.authoring.stated_circles import with_circle
-from pknd.social.trust.audiences import audience_of, width
+from pknd.social.trust.audiences import audience_of
 from pknd.social.trust.circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -37,18 +40,21 @@ from pknd.storage.store.sources.source_files import (
     SourceFile,
     audience_of_source,
     has_sources,
+    retracted_texts,
     shown_by,
     source_at,
     sources_below,
+    was_retracted,
 )
+from pknd.storage.store.sources.standalone import is_standalone
 from pknd.transfer.importing.earlier_attachments import shown_before
 from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_bookmarks import KnownBookmarks
+from pknd.transfer.importing.left_out_notes import links_of_left_out
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT = ".txt"
-_MARKUP = tuple(set(NOTE_SUFFIXES) - {*note_suffixes("prose", "html"), ".asc"})
 
 
 @dataclass(slots=True)
@@ -67,6 +73,8 @@ class Surveyed:
     notes: tuple[str, ...] = ()
     is_shown: bool = False
     has_place: bool = False
+    is_retracted: bool = False
+    """It was taken back, and is not to come again unasked."""
 
 
 @dataclass(slots=True)
@@ -85,6 +93,10 @@ class Survey:
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
     keeps: bool = False
+    widen: bool = False
+    saved: SavedFiles | None = None
+    retracted: Fingerprints[bool] | None = None
+    """Texts of retracted files; None if the user wants those files again."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
@@ -99,7 +111,7 @@ class Survey:
     """Most files have the same ones, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
-    _shown_elsewhere: dict[int, str] = field(default_factory=dict)
+    _shown_elsewhere: dict[int, set[str]] = field(default_factory=dict)
 
     def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
@@ -119,10 +131,6 @@ class Survey:
                 self.failed.append(failure(path, problem))
                 continue
             self.names.call(number, file.names)
-            readers = Readers(
-                self.default, self.asked, captured.audience, captured.audience_reason, keeps=self.keeps
-            )
-            readers = self._readers.setdefault(readers, readers)
             source = (self._renamed(db, place) or source_of(db, file, self._taken)) if known else None
             if source is None and self.returned is not None:
                 source = self.returned.take(db, file, captured)
@@ -132,7 +140,16 @@ class Survey:
                 source = self.bookmarks.take(db, file, captured)
                 if source is not None and source.digest == file.digest and self.returned is not None:
                     self.returned.found.append(source)
-            one = Surveyed(number, file, captured.size, readers, source, notes=notes_on(captured))
+            one = Surveyed(
+                number,
+                file,
+                captured.size,
+                self._readers_of(db, captured, source),
+                source,
+                notes=notes_on(captured),
+            )
+            if source is None and self.retracted is not None:
+                one.is_retracted = was_retracted(db, file) or any(self.retracted.matching(captured.text))
             one.has_place = keeps_place(captured)
             one.is_shown = captured.audience is None and not _is_note(captured)
             self.files[number] = one
@@ -144,9 +161,23 @@ class Survey:
                 self._taken.add(source.path)
                 self.items[number] = source.item
                 one.before = audience_of_source(db, source)
+                one.is_shown = one.is_shown and not is_standalone(db, source.item)
             if source is None or source.digest != file.digest:
                 self.kept.put(number, captured)
                 self.new_chars += len(captured.text or "")
+
+    def _readers_of(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> Readers:
+        readers = Readers(
+            self.default,
+            self.asked,
+            captured.audience,
+            captured.audience_reason,
+            keeps=self.keeps,
+            saved=None if self.saved is None else self.saved.limit(db, captured, source),
+            widen=self.widen,
+            people=self.people,
+        )
+        return self._readers.setdefault(readers, readers)
 
     def _renamed(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
@@ -186,10 +217,18 @@ class Survey:
                     if item in others:
                         self._note_shown(one.number, audience)
 
+    def add_left_out(self, left_out: Iterable[FoundFile]) -> None:
+        """Count the notes that are not imported as private ones, for the files that they show; blocking."""
+        if not any(one.is_shown for one in self.files.values()):
+            return
+        for path, href in links_of_left_out(left_out, [Path(one.path) for one in self.failed]):
+            number = self.names.find(href, str(path))
+            if number in self.files and self.files[number].is_shown:
+                self._note_shown(number, PRIVATE)
+
     def _note_shown(self, number: int, audience: str) -> None:
-        """Note for whom a file is shown by a note that is not imported now; the widest audience counts."""
-        known = self._shown_elsewhere.get(number, audience)
-        self._shown_elsewhere[number] = max(known, audience, key=width)
+        """Note for whom a file is shown by a note that is not imported now."""
+        self._shown_elsewhere.setdefault(number, set()).add(audience)
 
     def _is_shown_by(self, number: int, note: Source) -> bool:
         """Whether a file that a note links to is a picture or an attachment of it."""
@@ -228,18 +267,17 @@ class Survey:
             number for number, by in showing.items() if self._is_plain_note(number, map(self.path, by))
         ]:
             del showing[number]
-        widest_yet = {number: self._shown_elsewhere.get(number, PRIVATE) for number in showing}
+        for number in showing:
+            one = self.files[number]
+            one.readers = replace(one.readers, most=frozenset(self._shown_elsewhere.get(number, ())))
         changed = True
         while changed:
             changed = False
             for number, by in showing.items():
-                reached = (self._reach(one, widest_yet) for one in by)
-                found = max((widest_yet[number], *reached), key=width)
-                if found != widest_yet[number]:
-                    widest_yet[number], changed = found, True
-        for number, most in widest_yet.items():
-            one = self.files[number]
-            one.readers = replace(one.readers, most=most)
+                one = self.files[number]
+                most = frozenset((*(one.readers.most or ()), *map(self._reach, by)))
+                if most != one.readers.most:
+                    one.readers, changed = replace(one.readers, most=most), True
 
     def _is_plain_note(self, number: int, by: Iterable[Path]) -> bool:
         """Tell whether a plain text is a note among others, and not the attachment of one."""
@@ -250,11 +288,10 @@ class Survey:
         path, one = self.names.paths[number], self.files.get(number)
         return one.file.path if one is not None and str(one.file.path) == path else Path(path)
 
-    def _reach(self, number: int, widest_yet: dict[int, str]) -> str:
+    def _reach(self, number: int) -> str:
         """Find the audience of a file that shows others."""
-        audience = self.files[number].readers.audience(self.files[number].before)[0]
-        most = widest_yet.get(number, audience)
-        return min(audience, most, key=width)
+        one = self.files[number]
+        return PRIVATE if one.is_retracted else one.readers.audience(one.before)[0]
 
     def captured(self, number: int) -> Captured:
         """Get the content of a file, from memory or from disk; blocking.
@@ -281,7 +318,7 @@ def begin_survey(
     paths: Sequence[Path],
     *,
     people: PeopleView,
-    asked: str | None,
+    request: ImportRequest,
     default: str,
     unfolded: Unfolded,
 ) -> Survey:
@@ -295,12 +332,15 @@ def begin_survey(
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
     return Survey(
-        asked,
+        request.audience,
         default,
         Names(map(str, dict.fromkeys(roots))),
         widest(roots),
         returned=ReturnedItems(db, people.me),
         people=people,
+        widen=request.widen,
+        saved=SavedFiles(db),
+        retracted=None if request.again else Fingerprints((one, True) for one in retracted_texts(db)),
         bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
         unfolded=unfolded,
     )
@@ -313,7 +353,7 @@ def _is_plain(path: Path) -> bool:
 def _is_note(captured: Captured) -> bool:
     """Tell whether a file is a text of its own, whoever links to it."""
     name = (captured.name or "").lower()
-    return captured.media_type == "text/markdown" or name.endswith(_MARKUP)
+    return captured.media_type == "text/markdown" or name.endswith(MARKUP)
 
 
 def failure(path: Path, error: DomainError | None) -> FailedFile:

@@ -123,6 +123,7 @@ class Unfolded:
                 *self._all(step.notes),
             ),
             left=self._all(step.left),
+            withheld=tuple(map(self._named, step.withheld)),
             gone=self._all(step.gone),
             files=self._all(step.files),
             ignored=self._all(step.ignored),

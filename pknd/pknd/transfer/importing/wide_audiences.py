@@ -23,8 +23,15 @@ _NOBODY = "nobody"
 
 
 def left_for(left: LeftItem, people: PeopleView) -> LeftItem:
-    """Name the audiences as the user can type them."""
-    return replace(left, audience=audience_label(people, left.audience), now=audience_label(people, left.now))
+    """Name the audiences as the user can type them, and compare them."""
+    now = PRIVATE if left.now == _NOBODY else left.now
+    return replace(
+        left,
+        audience=audience_label(people, left.audience),
+        now=audience_label(people, left.now),
+        widened=widens(left.audience, now, people),
+        too_wide=widens(now, left.audience, people),
+    )
 
 
 def with_too_wide(

@@ -364,7 +364,9 @@ async def test_a_refused_edit_remembers_its_version(anna: Inside, browser: Brows
     assert status == 422 and f'name="base" value="{item}"' in page
 
 
-async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(browser: Browser) -> None:
+async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(
+    anna: Inside, browser: Browser
+) -> None:
     token = re.findall(r'name="token" value="([^"]+)"', (await browser.get("/write"))[1])[0]
     pages = []
     for text in ("Starlings.", KEY):
@@ -373,6 +375,8 @@ async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(browser:
         async with browser.session.post(f"{browser.address}/write", data=form) as answer:
             pages.append(await answer.text())
     assert "Add flock.png again." in pages[1]
+    # It never went out, so there was nothing to take back.
+    assert not await anna.env.store.read(lambda db: db.execute("SELECT 1 FROM retracted").fetchall())
     [picture] = re.findall(r'<img src="(/items/\w+)/content"', pages[0])
     assert (await browser.get(picture))[0] == 200
 

@@ -64,7 +64,7 @@ async def test_other_readers_get_a_private_note_only_if_it_is_given_again(tmp_pa
     async with Inside("Ann", tmp_path).running() as daemon:
         items = daemon.items
         await items.publish(PublishRequest(url=URL, text="table", tags=("sea",), audience="private"))
-        bare = await items.publish(PublishRequest(url=URL, audience="trusted"))
+        bare = await items.publish(PublishRequest(url=URL, audience="trusted", widen=True))
         assert "lacks the earlier note and tags" in bare.warnings[0]
         shown = await items.show(bare.item, fetch=False, timeout_s=1)
         assert not shown.text and not shown.tags

@@ -123,7 +123,7 @@ async def test_formats_that_cannot_be_cleaned_are_counted(tmp_path: Path) -> Non
     async with anna.running():
         assert (await imported(anna, folder, dry_run=True))["with_place"] == 2
         assert (await imported(anna, folder, audience="private"))["with_place"] == 0
-        assert (await imported(anna, folder, audience="public"))["with_place"] == 2
+        assert (await imported(anna, folder, audience="public", widen=True))["with_place"] == 2
         assert (await imported(anna, folder))["with_place"] == 0
         (folder / "one.raf").write_bytes(raw + b"3")
         published = await anna.daemon.items.publish(PublishRequest(path=str(folder / "one.raf")))

@@ -12,8 +12,10 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.settings import get_setting, put_setting, settings_below
 from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.left_items import forget_left, note_left
+from pknd.storage.store.sources.standalone import forget_standalone
 
 # Marks of files whose items were retracted: settings by this and a hash, since neither the path nor the text
 # is to be found here any more.
@@ -141,7 +143,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     if _was_any_retracted(db):
         db.executemany(
             "DELETE FROM setting WHERE key = ?",
-            [(mark,) for one in sources for mark in _marks(one.path, one.digest)],
+            [(mark,) for one in sources for mark in _marks(one.file)],
         )
     note_left(db, [(one.path, one.item) for one in sources])
     insert_rows(
@@ -180,19 +182,31 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     for one in found:
         db.executemany(
             "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
-            [(mark, b"") for mark in _marks(one.path, one.digest)],
+            [(mark, b"") for mark in _marks(one.file)],
         )
     db.execute("DELETE FROM source WHERE item = ?", (item,))
     forget_left(db, item)
+    forget_standalone(db, item)
     forget_imported(db, item, {one.path for one in found})
 
 
-def was_retracted(db: sqlite3.Connection, path: Path, digest: bytes) -> bool:
-    """Whether what was imported from this path, or what had this digest, was retracted since."""
-    if not _was_any_retracted(db):
-        return False
-    found = db.execute("SELECT 1 FROM setting WHERE key IN (?, ?)", _marks(path, digest))
-    return found.fetchone() is not None
+def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
+    """Tell whether an item was retracted that came from this path, or had this content."""
+    return _was_any_retracted(db) and any(get_setting(db, mark) is not None for mark in _marks(file))
+
+
+def note_retracted_text(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
+    """Keep the fingerprint of a retracted file's text, until that file is published again."""
+    put_setting(db, _marks(file)[0], fingerprint)
+
+
+def retracted_texts(db: sqlite3.Connection) -> list[bytes]:
+    """List the fingerprints of retracted files."""
+    return [value for _, value in settings_below(db, _RETRACTED) if value]
+
+
+def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
+    return _sources(db, "item = ?", item)
 
 
 def _was_any_retracted(db: sqlite3.Connection) -> bool:
@@ -223,8 +237,12 @@ def _names_text(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _marks(path: Path, digest: bytes) -> tuple[str, str]:
+def _marks(file: SourceFile) -> list[str]:
     def mark(kind: bytes, data: bytes) -> str:
         return _RETRACTED + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
 
-    return mark(b"path", os.fsencode(path)), mark(b"digest", digest)
+    marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
+    # A shorter digest is that of a content which two files may have by chance.
+    if file.content is not None and len(file.content) >= _MARK_BYTES:
+        marks.append(mark(b"content", file.content))
+    return marks

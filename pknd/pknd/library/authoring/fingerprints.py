@@ -1,0 +1,64 @@
+"""Fingerprints, which recognise a text after small changes without holding its words."""
+
+from __future__ import annotations
+
+import heapq
+import re
+import struct
+import zlib
+from collections import Counter
+from collections.abc import Iterable
+from typing import Generic, TypeVar
+
+_T = TypeVar("_T")
+_WORD = re.compile(r"\w+")
+_PHRASE_WORDS = 3
+"""Texts in one language share many words, but few phrases."""
+_READ_CHARS = 20_000
+_SAMPLES = 32
+_HASH_MASK = (1 << 20) - 1
+"""So short that countless phrases have each hash."""
+_LEAST_SHARE = 0.7
+_ADDED_PHRASES = 20
+"""A text may double, and gain so many phrases. Beyond that the earlier text was only its template."""
+
+
+def phrases(text: str) -> list[str]:
+    """List all runs of three words."""
+    words = _WORD.findall(text.casefold())
+    return [" ".join(words[at : at + _PHRASE_WORDS]) for at in range(len(words) - _PHRASE_WORDS + 1)]
+
+
+def fingerprint(text: str) -> bytes:
+    """Pack the number of a text's phrases and the smallest of their hashes (MinHash)."""
+    hashes = _hashes(text)
+    sample = heapq.nsmallest(_SAMPLES, hashes)
+    return struct.pack(f">{len(sample) + 1}I", len(hashes), *sample)
+
+
+def _hashes(text: str) -> set[int]:
+    return {zlib.crc32(one.encode()) & _HASH_MASK for one in phrases(text[:_READ_CHARS])}
+
+
+class Fingerprints(Generic[_T]):
+    """Index of fingerprints, each with a value."""
+
+    def __init__(self, known: Iterable[tuple[bytes, _T]]) -> None:
+        self._texts: list[tuple[int, _T]] = []
+        self._having: dict[int, list[int]] = {}
+        for packed, value in known:
+            size, *sample = struct.unpack(f">{len(packed) // 4}I", packed)
+            for one in sample:
+                self._having.setdefault(one, []).append(len(self._texts))
+            self._texts.append((size, value))
+
+    def matching(self, text: str | None) -> list[_T]:
+        """Find the values of the texts that this one mostly consists of."""
+        if not text or not self._having:
+            return []
+        hashes, found = _hashes(text), []
+        for number, hits in Counter(at for one in hashes for at in self._having.get(one, ())).items():
+            size, value = self._texts[number]
+            if hits >= _LEAST_SHARE * min(size, _SAMPLES) and len(hashes) <= 2 * size + _ADDED_PHRASES:
+                found.append(value)
+        return found

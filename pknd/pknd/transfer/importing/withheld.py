@@ -1,0 +1,61 @@
+"""Files of an import that get fewer readers than the user may expect."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.work import FileNote
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.planning import AS_BEFORE, SAVED, Plan
+from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
+from pknd.social.trust.view import PeopleView
+from pknd.transfer.importing.survey import Survey
+
+
+def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list[FileNote]:
+    """Name the files that get more readers only after a yes.
+
+    Raises:
+        DomainError: with `refuses`, if their changes would go to people whom the request leaves out.
+    """
+    notes = []
+    for one in survey.files.values():
+        if one.before is None:
+            continue
+        (now, _), (wanted, _) = one.readers.audience(one.before), one.readers.wanted(one.before)
+        if now == wanted:
+            continue
+        path = shown(one.file.path)
+        if refuses and wanted == survey.asked and widens(wanted, now, people):
+            check_widening(people, path, now, wanted, confirmed=False)
+        text = (
+            f"it is for {readers_in_words(people, now)} until you confirm {readers_in_words(people, wanted)}"
+        )
+        step = _import_for(path, wanted, people) if survey.keeps else NextStep(Step.CONFIRM_READERS)
+        notes.append(FileNote(path, Notice(text, step)))
+    return notes
+
+
+def kept_narrow(survey: Survey, new: Mapping[int, Plan], people: PeopleView) -> Iterator[FileNote]:
+    """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
+    usual = survey.asked or survey.default
+    for number, plan in new.items():
+        if plan.why == SAVED:
+            yield FileNote(
+                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {SAVED}"
+            )
+        elif (
+            survey.keeps
+            and plan.why == AS_BEFORE
+            and survey.files[number].readers.stated is None
+            and widens(plan.audience, usual, people)
+        ):
+            path, label = shown(plan.file.path), audience_label(people, plan.audience)
+            yield FileNote(
+                path, Notice(f"its item is still {label}, as before", _import_for(path, usual, people))
+            )
+
+
+def _import_for(path: str, audience: str, people: PeopleView) -> NextStep:
+    return NextStep(Step.IMPORT_FOR, {"file": path, "audience": audience_label(people, audience)})
