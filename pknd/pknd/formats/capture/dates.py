@@ -23,12 +23,29 @@ _NUMERIC = re.compile(
 # As in 2024年3月5日 and 2024년 3월 5일.
 _SIGNS = re.compile(r"(?<=\d)[年月년월]\s?|(?<=\d)[日일]")
 _DOTTED = re.compile(r"(\d{1,2})\.\s?(\d{1,2})\.\s?(\d{4})(?!\d)")
-_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+_SLASHED = re.compile(r"(?:[^\W\d]{2,10},?\s+)?(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?!\d)")
+# Beginnings of the names in English, German, Dutch, Scandinavian and Romance languages, and Russian.
+_MONTHS = (
+    ("jan", "jän", "ene", "gen", "янв"),
+    ("feb", "fév", "fev", "фев"),
+    ("mar", "mär", "mrz", "maa", "mrt", "мар"),
+    ("apr", "avr", "abr", "апр"),
+    ("may", "mai", "mag", "mei", "maj", "май", "мая"),
+    ("jun", "juin", "giu", "июн"),
+    ("jul", "juil", "lug", "июл"),
+    ("aug", "aoû", "ago", "авг"),
+    ("sep", "set", "сен"),
+    ("oct", "okt", "ott", "out", "окт"),
+    ("nov", "ноя"),
+    ("dec", "dez", "déc", "dic", "des", "дек"),
+)
 _NAMED = re.compile(
-    r"(?:[a-z]{3,9},?\s+)?(?:(?P<month>[a-z]{3,9})\.?\s+(?P<day>\d{1,2})(?:st|nd|rd|th)?"
-    r"|(?P<day2>\d{1,2})(?:st|nd|rd|th)?\s+(?P<month2>[a-z]{3,9})\.?),?\s+(?P<year>\d{4})(?!\d)",
+    r"(?:[^\d\s,]{2,13}[,\s]+)?(?:(?P<month>[^\W\d]{3,10})\.?\s+(?P<day>\d{1,2})(?:st|nd|rd|th)?"
+    r"|(?P<day2>\d{1,2})(?:st|nd|rd|th|er|\.|\sde)?[\s-]+(?P<month2>[^\W\d]{3,10})(?:\.|\sde)?)"
+    r",?[\s-]+(?P<year>\d{4})(?!\d)",
     re.IGNORECASE,
 )
+_MAIL_ZONE = re.compile(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
 # Seconds and milliseconds since 1970, from 2001 on: Dendron, Joplin, Firefox.
 _SINCE_1970 = re.compile(r"1\d{9}(?:\d{3})?")
 # Jekyll's posts, daily notes, and the identifiers of Zettlr and others.
@@ -48,12 +65,20 @@ def moment_of(text: str) -> int | None:
         return _of_numbers(match)
     if match := _DOTTED.match(text):
         return _day(match[3], match[2], match[1])
-    if match := _NAMED.match(text):
-        month = (match["month"] or match["month2"])[:3].lower()
-        if month in _MONTHS:
-            moment = _with_zone(text)
-            day = match["day"] or match["day2"]
-            return _day(match["year"], _MONTHS.index(month) + 1, day) if moment is None else moment
+    if match := _SLASHED.match(text):
+        month, day = sorted((int(match[1]), int(match[2])))
+        return _day(match[3], month, day) if day > 12 or day == month else None
+    return _of_names(match, text[match.end() :]) if (match := _NAMED.match(text)) else None
+
+
+def _of_names(match: re.Match[str], clock: str) -> int | None:
+    name, day = (match["month"] or match["month2"]).lower(), match["day"] or match["day2"]
+    for month, names in enumerate(_MONTHS, 1):
+        if name.startswith(names):
+            # In mail the year 1 means 2001.
+            is_early = match["year"].startswith("00")
+            moment = None if is_early else _with_zone(f"{day} {names[0]} {match['year']} {clock}")
+            return _day(match["year"], month, day) if moment is None else moment
     return None
 
 
@@ -93,8 +118,8 @@ def _offset(zone: str) -> int:
 def _with_zone(text: str) -> int | None:
     """The moment of a date as mail has it, `Tue, 05 Mar 2024 10:00:00 +0100`."""
     try:
-        found = parsedate_to_datetime(text)
-    except (ValueError, TypeError, IndexError):
+        found = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
+    except (ValueError, TypeError, IndexError, OverflowError):
         return None
     if found.tzinfo is None:
         return None

@@ -13,6 +13,7 @@ MOST_ENTRIES = 100
 MOST_TEXT_CHARS = 256 * 1024
 """Longest text of an entry; a book in a feed is cut."""
 MOST_ENCLOSURES = 16
+MOST_TAGS = 32
 MOST_LISTED_FEEDS = 5_000
 _TIME_MOST = 2**48
 

@@ -1,129 +1,97 @@
-"""HTML of feeds as Markdown: only for `pknd.formats.media.process`, which confines it."""
+"""Cleaning of the HTML in feeds: only for `pknd.formats.media.process`, which confines it."""
 
 from __future__ import annotations
 
+import html
 import re
-from urllib.parse import urljoin
+from contextlib import suppress
+from urllib.parse import quote, urljoin
 
-import lxml.html
 import nh3
-from lxml.html import HtmlElement
 
-_SPACES = re.compile(r"\s+")
-_MEANT_AS_TEXT = re.compile(r"([\\`*_\[\]<])")
-_BEGINS_BLOCK = re.compile(r"^(?:(#{1,6}|[-+>])(?=\s|$)|(\d{1,9})([.)])(?=\s|$))")
-_BLANK_LINES = re.compile(r"\n{3,}")
-_TAGS = {
-    "a", "audio", "b", "blockquote", "br", "code", "dd", "del", "div", "dl", "dt", "em", "figcaption",
-    "figure", "h1", "h2", "h3", "h4", "h5", "h6", "hr", "i", "iframe", "img", "li", "ol", "p", "pre", "s",
-    "source", "strong", "table", "td", "th", "tr", "ul", "video",
-}  # fmt: skip
+from pknd.formats.capture.html_markdown import Element, literal, markdown_of_element, parsed_html
+
+_MEDIA = {
+    "img": "Picture",
+    "iframe": "Embedded page",
+    "audio": "Recording",
+    "video": "Film",
+    "source": "Recording or film",
+}
+_TAGS = {*nh3.ALLOWED_TAGS, *_MEDIA, "section", "tfoot", "address", "main"}
 _ATTRIBUTES = {
     "a": {"href"},
-    "img": {"src", "alt"},
-    **{name: {"src"} for name in ("audio", "video", "source", "iframe")},
+    "ol": {"start"},
+    **{name: {"colspan", "rowspan"} for name in ("td", "th")},
+    **{name: {"src", "alt"} for name in _MEDIA},
 }
-_MARKS = {"b": "**", "strong": "**", "em": "*", "i": "*", "del": "~~", "s": "~~"}
-_LINES = {"div", "figure", "figcaption", "p", "table", "dl", "dd", "dt", "audio", "video"}
-_PLAYED = {"iframe": "Embedded page", "audio": "Recording", "video": "Film", "source": "Recording or film"}
-_MOST_DEPTH = 100
+_TAG = re.compile(r"</?([a-zA-Z][\w:]*)(\s[^<>]*|/)?>")
+_NOT_IN_TARGETS = re.compile(r"[\s()<>\\|`\x00-\x1f]")
+_CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+ADDRESS_CHARS = 4_000
+_LINE_CHARS = 500
 
 
 def markdown_of(source: str, base: str) -> str:
     """Convert foreign HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
     clean = nh3.clean(
-        source, tags=_TAGS, attributes=_ATTRIBUTES, link_rel=None, url_schemes={"http", "https"}
+        _CONTROLS.sub(" ", source),
+        tags=_TAGS,
+        attributes=_ATTRIBUTES,
+        link_rel=None,
+        url_schemes={"http", "https"},
     )
-    if not clean.strip():
-        return ""
-    text = _inside(lxml.html.fragment_fromstring(clean, create_parent="div"), base, 0)
-    lines = (line.rstrip() if not line.endswith("  ") else line for line in text.split("\n"))
-    return _BLANK_LINES.sub("\n\n", "\n".join(lines)).strip()
+    root = parsed_html(_CONTROLS.sub(" ", clean))
+    if root is None:
+        return literal(plain(clean))
+    for element in list(root.iter(*_MEDIA)):
+        _make_link(element)
+    for link in root.iter("a"):
+        target = absolute(link.get("href"), base)
+        link.set("href", _NOT_IN_TARGETS.sub(lambda sign: quote(sign[0]), target))
+    for heading in root.iter("h1"):
+        # The entry's title is the first level.
+        heading.tag = "h2"
+    return markdown_of_element(root, is_foreign=True)
+
+
+def _make_link(element: Element) -> None:
+    words, source = (element.get("alt") or "").strip() or _MEDIA[element.tag], element.get("src")
+    element.tag = "span"
+    if source:
+        # Within a link, the words stand for the picture.
+        is_linked = next(element.iterancestors("a"), None) is not None
+        link = element.makeelement("span" if is_linked else "a", href=source)
+        element.text, link.text, link.tail = " ", words, " "
+        element.insert(0, link)
+
+
+def html_of(text: str) -> str:
+    """Write a plain text as HTML, with its paragraphs and lines."""
+    parts = re.split(r"\n\s*\n", html.escape(text))
+    return "".join(f"<p>{part}</p>" for part in parts).replace("\n", "<br>")
 
 
 def plain(source: str) -> str:
-    """Return the text of some HTML in one line."""
-    if "<" not in source and "&" not in source:
-        return " ".join(source.split())
-    return " ".join(lxml.html.fragment_fromstring(source or " ", create_parent="div").text_content().split())
+    """Return the text of some HTML in one line. A tag that is never closed is text, as in `Vec<T>`."""
+    closed = set(re.findall(r"</([\w:]+)", source.lower()))
+
+    def replaced(tag: re.Match[str]) -> str:
+        name = tag[1].lower()
+        is_markup = name in closed or name == "br" or "=" in (tag[2] or "")
+        return tag[0] if not is_markup else " " if name in ("br", "p", "div") else ""
+
+    return " ".join(html.unescape(_TAG.sub(replaced, source)).split())
 
 
-def _inside(element: HtmlElement, base: str, depth: int) -> str:
-    if depth > _MOST_DEPTH:
-        return _words(str(element.text_content()))
-    parts = [_words(element.text or "")]
-    for child in element:
-        if isinstance(child.tag, str):
-            parts.append(_element(child, base, depth + 1))
-        parts.append(_words(child.tail or ""))
-    return "".join(parts)
+def one_line(text: str) -> str:
+    return " ".join(text.split())[:_LINE_CHARS]
 
 
-def _element(element: HtmlElement, base: str, depth: int) -> str:
-    name = str(element.tag)
-    if name == "br":
-        return "  \n"
-    if name == "hr":
-        return "\n\n---\n\n"
-    if name == "pre":
-        return f"\n\n```\n{str(element.text_content()).strip(chr(10)).replace('```', '` ` `')}\n```\n\n"
-    if name == "code":
-        return f"`{_SPACES.sub(' ', str(element.text_content())).replace('`', '')}`"
-    if name == "img":
-        return _link(element, "src", base, element.get("alt") or "Picture")
-    if name in ("ul", "ol"):
-        return _list(element, base, depth)
-    inner = _inside(element, base, depth)
-    if name in _PLAYED and element.get("src"):
-        return f"{inner} {_link(element, 'src', base, _PLAYED[name])} "
-    if name == "a":
-        # A picture in a link is a link already, and one within another has no meaning.
-        shown = inner.strip()
-        return inner if not shown or "](" in shown else _link(element, "href", base, shown, escaped=True)
-    if (mark := _MARKS.get(name)) is not None:
-        shown = inner.strip()
-        return inner if not shown or "\n\n" in shown else inner.replace(shown, f"{mark}{shown}{mark}", 1)
-    if name[0] == "h" and name[1:].isdigit():
-        return f"\n\n{'#' * max(int(name[1:]), 2)} {' '.join(inner.split())}\n\n"
-    if name == "blockquote":
-        quoted = _BLANK_LINES.sub("\n\n", inner.strip()).split("\n")
-        return "\n\n" + "\n".join(f"> {line}".rstrip() for line in quoted) + "\n\n"
-    if name == "tr":
-        return f"{inner}\n\n"
-    if name in ("td", "th"):
-        return f"{inner.strip()}  "
-    return f"\n\n{_at_line_start(inner.strip())}\n\n" if name in _LINES else inner
-
-
-def _list(element: HtmlElement, base: str, depth: int) -> str:
-    lines = []
-    entries = [child for child in element if child.tag == "li"]
-    for number, child in enumerate(entries, 1):
-        mark = "-" if element.tag == "ul" else f"{number}."
-        inner = _BLANK_LINES.sub("\n\n", _inside(child, base, depth + 1).strip())
-        lines.append(f"{mark} " + inner.replace("\n", "\n" + " " * (len(mark) + 1)))
-    return "\n\n" + "\n".join(lines) + "\n\n"
-
-
-def _link(element: HtmlElement, attribute: str, base: str, shown: str, *, escaped: bool = False) -> str:
-    text = shown if escaped else _words(shown)
-    try:
-        address = urljoin(base, (element.get(attribute) or "").strip())
-    except ValueError:
-        return text
-    if not address.startswith(("http://", "https://")):
-        return text
-    address = address.replace(" ", "%20").replace("(", "%28").replace(")", "%29")
-    return f"[{' '.join(text.split())}]({address})"
-
-
-def _words(text: str) -> str:
-    return _MEANT_AS_TEXT.sub(r"\\\1", _SPACES.sub(" ", text))
-
-
-def _at_line_start(text: str) -> str:
-    """Escape what would begin a heading or a list, and is the text of a paragraph."""
-    found = _BEGINS_BLOCK.match(text)
-    if found is None or "\n" in text:
-        return text
-    return f"\\{text}" if found[1] else f"{found[2]}\\{found[3]}{text[found.end() :]}"
+def absolute(given: object, base: str) -> str:
+    """Resolve a web address; empty if it is none."""
+    with suppress(ValueError):
+        found = urljoin(base, str(given).strip()) if given else ""
+        if found.startswith(("http://", "https://")) and len(found) <= ADDRESS_CHARS:
+            return found
+    return ""

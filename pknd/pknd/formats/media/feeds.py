@@ -1,48 +1,51 @@
-"""Feeds, lists of feeds, and pages that name feeds: only for `media.process`, which confines it."""
+"""Feeds and pages that name feeds: only for `media.process`, which confines it."""
 
 from __future__ import annotations
 
-import calendar
-import html
 import io
 import json
+import mimetypes
 import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
-from datetime import datetime
 from typing import Any
 from urllib.parse import urljoin
-from xml.etree import ElementTree
 
 import feedparser
 import lxml.html
 
+from pknd.formats.media.feed_dates import entry_time
 from pknd.formats.media.feed_facts import (
     MOST_ENCLOSURES,
     MOST_ENTRIES,
-    MOST_LISTED_FEEDS,
+    MOST_TAGS,
     MOST_TEXT_CHARS,
     Enclosure,
     FeedEntry,
     FeedFacts,
-    ListedFeed,
     packed_feed,
-    packed_list,
 )
-from pknd.formats.media.feed_texts import markdown_of, plain
+from pknd.formats.media.feed_texts import ADDRESS_CHARS, absolute, html_of, markdown_of, one_line, plain
 
 _FEED_TYPES = ("application/rss+xml", "application/atom+xml", "application/feed+json", "application/json")
 _FEED_BEGINS = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
 # What is in CDATA and comments is no tag; tags of broken feeds are not always closed.
 _TAG = re.compile(rb"<!\[CDATA\[.*?(?:\]\]>|\Z)|<!--.*?(?:-->|\Z)|<(/?)[A-Za-z][^>]*?(/?)>", re.DOTALL)
-_BARE_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d+|#x[0-9a-fA-F]+);)")
+_JSON_VERSION = re.compile(r"(?:https?://)?(?:www\.)?jsonfeed\.org/version/")
+# feedparser takes these for the entry's own.
+_OF_MEDIA = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)>")
+_MEDIA_TYPES = {
+    **mimetypes.MimeTypes().types_map[True],
+    ".m4a": "audio/mp4",
+    ".ogg": "audio/ogg",
+    ".flac": "audio/flac",
+    ".m4v": "video/mp4",
+}
 _ENDS_READ = 2 * MOST_ENTRIES
 _MOST_DEPTH = 5_000
-_PLAYED = ("audio/", "video/")
-_MOST_TAGS, _MOST_FOUND = 32, 10
-_TITLE_CHARS, _ADDRESS_CHARS = 500, 4_000
+_PLAYED = ("audio", "video")
+_MOST_FOUND = 10
 _ALL_TEXT_CHARS = 8 * 1024 * 1024
 
 # Nothing can be loaded later: the process opens no file once it has begun.
@@ -57,35 +60,6 @@ def read_feed(data: bytes, address: str, media_type: str) -> bytes:
     return packed_feed(found or _xml_feed(data, address, media_type))
 
 
-def read_list(data: bytes) -> bytes:
-    """Read the feeds of an OPML file; what is wrong in it is left out."""
-    # Many readers write the & of titles and addresses as it is.
-    text = _BARE_AMPERSAND.sub("&amp;", data.decode().lstrip())
-    root = ElementTree.fromstring(text)  # noqa: S314 - this process has little memory, time and nothing to read
-    found: dict[str, ListedFeed] = {}
-    for outline, folders in _outlines(root, ()):
-        url = (outline.get("xmlUrl") or outline.get("xmlurl") or "").strip()
-        if url and url not in found and len(found) < MOST_LISTED_FEEDS:
-            title = outline.get("title") or outline.get("text") or ""
-            stated = (part.strip(" /") for part in (outline.get("category") or "").split(","))
-            tags = dict.fromkeys(filter(None, ("/".join(folders), *stated)))
-            found[url] = ListedFeed(url[:_ADDRESS_CHARS], _one_line(title), tuple(tags)[:_MOST_TAGS])
-    return packed_list(list(found.values()))
-
-
-def _outlines(
-    element: ElementTree.Element, folders: tuple[str, ...]
-) -> Iterator[tuple[ElementTree.Element, tuple[str, ...]]]:
-    for child in element:
-        if child.tag == "outline" and not (child.get("xmlUrl") or child.get("xmlurl")):
-            name = _one_line(child.get("title") or child.get("text") or "")
-            yield from _outlines(child, (*folders, name) if name else folders)
-        else:
-            if child.tag == "outline":
-                yield child, folders
-            yield from _outlines(child, folders)
-
-
 def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if "html" in media_type and _FEED_BEGINS.search(data[:_HEAD_BYTES]) is None:
         return FeedFacts(False, feeds=tuple(_feeds_of_page(data, address)))
@@ -93,83 +67,123 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
         # Thousands of entries would take too long, and the newest are at one end.
         data = b"</item>".join(entries_xml[:_ENDS_READ] + entries_xml[-_ENDS_READ:])
     _check_depth(data)
+    data = _OF_MEDIA.sub(rb"<\1media\2\3>", data)
     headers = {"content-location": address, "content-type": "application/xml; charset=utf-8"}
-    read = feedparser.parse(io.BytesIO(data), response_headers=headers, sanitize_html=False)
-    if not read.version:
+    read = feedparser.parse(
+        io.BytesIO(data), response_headers=headers, sanitize_html=False, resolve_relative_uris=False
+    )
+    if not read.get("version"):
         return FeedFacts(False, feeds=tuple(_feeds_of_page(data, address)))
-    base = _address(read.feed.get("link"), address)
+    base = absolute(read.feed.get("link"), address)
     entries = _newest([(_stamp(one), one) for one in read.entries])
     left = _ALL_TEXT_CHARS
     found = []
     for time, one in entries:
-        entry = _xml_entry(one, time, base or address, min(left, MOST_TEXT_CHARS))
+        entry = _xml_entry(one, time, address, base or address, min(left, MOST_TEXT_CHARS))
         left -= len(entry.text)
         found.append(entry)
-    return FeedFacts(True, _title(read.feed.get("title")), base, tuple(found))
+    return FeedFacts(True, _title(read.feed), base, tuple(found))
 
 
-def _xml_entry(one: Mapping[str, Any], time: int | None, base: str, most: int) -> FeedEntry:
-    url = _address(one.get("link"), base)
+def _xml_entry(one: Mapping[str, Any], time: int | None, address: str, base: str, most: int) -> FeedEntry:
+    url = absolute(one.get("link"), base)
     texts = [*one.get("content", ()), one.get("summary_detail") or {}]
     longest = max(texts, key=lambda text: len(text.get("value") or ""))
-    source = longest.get("value") or ""
-    if longest.get("type") == "text/plain" and "</" not in source:
-        source = "".join(f"<p>{html.escape(part)}</p>" for part in source.split("\n\n"))
+    source = longest.get("value") or _caption(one, "description") or one.get("subtitle") or ""
+    if (not longest.get("value") or longest.get("type") == "text/plain") and not re.search(
+        r"</|<br\b", source
+    ):
+        source = html_of(source)
+    # Without xml:base, links in a text are meant as on the page of the entry.
+    text_base = (url or base) if longest.get("base") in (None, "", address) else longest["base"]
     links = [link for link in one.get("links", ()) if link.get("rel") == "enclosure"]
-    links += [media for media in one.get("media_content", ()) if str(media.get("type")).startswith(_PLAYED)]
+    links += [media for media in one.get("media_content", ()) if _is_played(media)]
     return FeedEntry(
-        id=str(one.get("id") or "")[:_ADDRESS_CHARS] or url,
+        id=str(one.get("id") or "")[:ADDRESS_CHARS] or url,
         url=url,
-        title=_title(one.get("title")),
-        text=markdown_of(source[:most], url or base),
-        author=_one_line(one.get("author") or ""),
+        title=_title(one),
+        text=markdown_of(source[:most], text_base),
+        author=one_line(one.get("author") or ""),
         time=time,
         tags=_tags(tag.get("label") or tag.get("term") for tag in one.get("tags", ())),
         enclosures=_enclosures(
             (
-                link.get("href") or link.get("url"),
-                link.get("type"),
-                link.get("length") or link.get("filesize"),
-            )
-            for link in links
+                (
+                    link.get("href") or link.get("url"),
+                    link.get("type"),
+                    link.get("length") or link.get("filesize"),
+                )
+                for link in links
+            ),
+            url or base,
         ),
     )
 
 
+def _caption(one: Mapping[str, Any], part: str) -> str:
+    """Return the title or description of an entry's media, which stands in if the entry has none."""
+    found = one.get(f"media{part}")
+    return found if isinstance(found, str) else ""
+
+
+def _is_played(media: Mapping[str, Any]) -> bool:
+    kind = _media_type(media.get("type"), str(media.get("url"))) or str(media.get("medium"))
+    return kind.startswith(_PLAYED)
+
+
 def _json_feed(data: bytes, address: str) -> FeedFacts | None:
     """Read a JSON Feed (version 1 or 1.1); None where it is none."""
-    read = json.loads(data.decode("utf-8", "replace"))
-    if not str(read.get("version", "")).startswith("https://jsonfeed.org/version/"):
+    read = json.loads(data.decode("utf-8", "replace"), strict=False)
+    if not _JSON_VERSION.match(str(read.get("version")).strip()) and not _has_json_entries(read):
         return None
-    given = [one for one in read.get("items") or () if isinstance(one, dict)]
-    base = _address(read.get("home_page_url"), address)
-    dated = [(_iso_stamp(one.get("date_published") or one.get("date_modified")), one) for one in given]
+    given = _objects(read.get("items"))
+    base = absolute(read.get("home_page_url"), address)
+    dated = [
+        (entry_time(str(one.get("date_published"))) or entry_time(str(one.get("date_modified"))), one)
+        for one in given
+    ]
     return FeedFacts(
         True,
-        _title(read.get("title")),
+        _title(read),
         base,
         tuple(_json_entry(one, time, base or address) for time, one in _newest(dated)),
     )
 
 
+def _has_json_entries(read: Mapping[str, Any]) -> bool:
+    return any("content_html" in one or "content_text" in one for one in _objects(read.get("items")))
+
+
+def _objects(value: object) -> list[dict[str, Any]]:
+    return [one for one in _values(value) if isinstance(one, dict)]
+
+
+def _values(value: object) -> list[Any]:
+    """Read a list, for which some feeds write its only value."""
+    return value if isinstance(value, list) else [value]
+
+
 def _json_entry(one: Mapping[str, Any], time: int | None, base: str) -> FeedEntry:
-    url = _address(one.get("url") or one.get("external_url"), base)
+    url = absolute(one.get("url") or one.get("external_url"), base)
     source = str(one.get("content_html") or "")
     if not source:
-        text = str(one.get("content_text") or one.get("summary") or "")
-        source = "".join(f"<p>{html.escape(part)}</p>" for part in text.split("\n\n"))
-    authors = one.get("authors") or [one.get("author") or {}]
+        source = html_of(str(one.get("content_text") or one.get("summary") or ""))
+    authors = _values(one.get("authors") or one.get("author"))
+    names = (who.get("name") if isinstance(who, dict) else who for who in authors)
     return FeedEntry(
-        id=str(one.get("id") or "")[:_ADDRESS_CHARS] or url,
+        id=str(one.get("id") or "")[:ADDRESS_CHARS] or url,
         url=url,
-        title=_title(one.get("title")),
+        title=_title(one),
         text=markdown_of(source[: _ALL_TEXT_CHARS // MOST_ENTRIES], url or base),
-        author=_one_line(", ".join(str(who.get("name") or "") for who in authors)),
+        author=one_line(", ".join(str(name) for name in names if name)),
         time=time,
-        tags=_tags(one.get("tags") or ()),
+        tags=_tags(_values(one.get("tags"))),
         enclosures=_enclosures(
-            (part.get("url"), part.get("mime_type"), part.get("size_in_bytes"))
-            for part in one.get("attachments") or ()
+            (
+                (part.get("url"), part.get("mime_type"), part.get("size_in_bytes"))
+                for part in _objects(one.get("attachments"))
+            ),
+            url or base,
         ),
     )
 
@@ -188,7 +202,7 @@ def _feeds_of_page(data: bytes, address: str) -> Iterator[str]:
         and (link.get("type") or "").partition(";")[0].strip().lower() in _FEED_TYPES
     ]
     links.sort(key=lambda link: "comment" in f"{link.get('title')} {link.get('href')}".lower())
-    found = (_address(link.get("href"), base) for link in links)
+    found = (absolute(link.get("href"), base) for link in links)
     yield from [one for one in dict.fromkeys(found) if one][:_MOST_FOUND]
 
 
@@ -214,45 +228,33 @@ def _newest(entries: Sequence[tuple[int | None, Any]]) -> list[tuple[int | None,
 
 
 def _stamp(one: Mapping[str, Any]) -> int | None:
-    parsed = one.get("published_parsed") or one.get("updated_parsed")
-    with suppress(TypeError, ValueError, OverflowError):
-        return max(calendar.timegm(parsed) * 1000, 0) if parsed else None
-    return None
+    names = ("published", "updated", "created")
+    return next(
+        filter(None, (entry_time(one.get(name) or "", one.get(f"{name}_parsed")) for name in names)), None
+    )
 
 
-def _iso_stamp(text: object) -> int | None:
-    with suppress(ValueError, OverflowError):
-        return max(round(datetime.fromisoformat(str(text)).timestamp() * 1000), 0)
-    return None
-
-
-def _title(text: object) -> str:
-    with suppress(ValueError, lxml.etree.ParserError):
-        return _one_line(plain(str(text or "")))
-    return _one_line(str(text))
-
-
-def _one_line(text: str) -> str:
-    return " ".join(text.split())[:_TITLE_CHARS]
-
-
-def _address(given: object, base: str) -> str:
-    with suppress(ValueError):
-        found = urljoin(base, str(given or "").strip()) if given else ""
-        if found.startswith(("http://", "https://")) and len(found) <= _ADDRESS_CHARS:
-            return found
-    return ""
+def _title(one: Mapping[str, Any]) -> str:
+    return one_line(plain(str(one.get("title") or one.get("itunes_title") or _caption(one, "title"))))
 
 
 def _tags(given: Any) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(_one_line(str(tag)) for tag in given if tag))[:_MOST_TAGS]
+    return tuple(dict.fromkeys(one_line(str(tag)) for tag in given if tag))[:MOST_TAGS]
 
 
-def _enclosures(given: Any) -> tuple[Enclosure, ...]:
+def _media_type(stated: object, url: str) -> str:
+    """Return the stated type of an enclosure, or that of its suffix. feedparser says HTML for none."""
+    kind = one_line(str(stated or "")).lower().partition(";")[0]
+    if "/" in kind and kind not in ("text/html", "application/octet-stream"):
+        return kind
+    return _MEDIA_TYPES.get("." + url.partition("?")[0].rpartition(".")[2].lower(), kind)
+
+
+def _enclosures(given: Any, base: str) -> tuple[Enclosure, ...]:
     found: dict[str, Enclosure] = {}
     for url, media_type, size in given:
-        if (address := _address(url, "")) and address not in found:
+        if (address := absolute(url, base)) and address not in found:
             text = str(size or "")
             length = int(text) if text.isascii() and text.isdigit() and len(text) < 14 else 0
-            found[address] = Enclosure(address, _one_line(str(media_type or "")).lower(), length)
+            found[address] = Enclosure(address, _media_type(media_type, address), length)
     return tuple(found.values())[:MOST_ENCLOSURES]

@@ -119,7 +119,8 @@ def _media_answers() -> _Answers:
 
 
 def _feed_answers() -> _Answers:
-    from pknd.formats.media.feeds import read_feed, read_list
+    from pknd.formats.media.feed_lists import read_list
+    from pknd.formats.media.feeds import read_feed
 
     return {
         "feed": lambda file, asked: read_feed(file.read(), asked["address"], asked["type"]),

@@ -42,7 +42,8 @@ class FeedExport:
             return request.base + quote(f"{folder.name}/{name}")
 
         chosen = await self._writer.choose(request.choice)
-        text, entries = await self._writer.atom(chosen, address)
+        url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
+        text, entries = await self._writer.atom(chosen, address, url=url)
         missing = []
         try:
             for number, (name, item) in enumerate(media.items()):

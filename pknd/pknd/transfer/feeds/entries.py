@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from hashlib import blake2b
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
@@ -14,6 +12,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.html_markdown import link_target, literal
 from pknd.formats.capture.tags import BadTag, clean_tag
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.authoring.publisher import Draft, Made
@@ -32,8 +31,8 @@ from pknd.storage.store.sources.feeds import (
     put_enclosures,
     put_entries,
 )
+from pknd.transfer.feeds.identity import digest_of, is_unchanged, keyed, listed_entries
 
-_DIGEST_BYTES = 16
 _LEAST_BETWEEN_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
 _RENEWED_AT = 8
@@ -68,35 +67,27 @@ class Plan:
 def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, keep: int) -> Plan:
     """Decide what to write for the entries of a feed, oldest first. `keep`: ms until an entry is deleted."""
     before = entries_of(db, feed.number)
-    elsewhere = entries_at(db, [_digest(one.url) for one in facts.entries if one.url])
+    elsewhere = entries_at(db, [digest_of(one.url) for one in facts.entries if one.url])
     write: list[PlannedEntry] = []
     known: list[StoredEntry] = []
-    listed: set[bytes] = set()
-    uses = Counter(one.url for one in facts.entries)
-    for one in reversed(facts.entries):
-        # Many podcasts give their home page as the address of each episode.
-        is_own_address = bool(one.url) and uses[one.url] == 1 and one.url != facts.site
-        name = (
-            one.id if is_own_address or one.id != one.url else next((part.url for part in one.enclosures), "")
-        )
-        guid = _digest(name or f"{one.title}\n{one.time}\n{one.text}")
-        if guid in listed:
-            continue
-        listed.add(guid)
-        address, digest = _digest(one.url) if is_own_address else None, _digest(repr((one, feed.tags)))
+    listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
+    for guid, one in listed.items():
+        address, digest = one.address, digest_of(repr((one.entry, feed.tags)))
         last, same = before.get(guid), elsewhere.get(address or b"")
         if last is None and same is not None and same.feed != feed.number:
             known.append(
                 StoredEntry(feed.number, guid, address, digest, same.item, same.record, now, same.expires)
             )
             continue
+        if last is not None and last.digest != digest and is_unchanged(db, one, last):
+            digest = last.digest
         stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
         if last is None:
-            draft = Draft(captured_entry(one, feed, facts), PRIVATE, expires=stored.expires)
+            draft = Draft(one.captured, PRIVATE, expires=stored.expires)
         elif _is_worth_a_version(last, digest, now=now, keep=keep) and _is_untouched(db, last):
             author = versions(db, last.item)[0].record.author
             draft = Draft(
-                captured_entry(one, feed, facts),
+                one.captured,
                 PRIVATE,
                 item=last.item,
                 replaces=replaced_by_next(db, last.item, author),
@@ -104,7 +95,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
             )
         else:
             continue
-        write.append(PlannedEntry(draft, stored, one.enclosures))
+        write.append(PlannedEntry(draft, stored, one.entry.enclosures))
     return Plan(tuple(write), tuple(known), frozenset(listed))
 
 
@@ -165,8 +156,8 @@ def _is_untouched(db: sqlite3.Connection, last: StoredEntry) -> bool:
 def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Captured:
     """Capture an entry as a bookmark with its text, its author and where its recordings are."""
     source = feed.title or facts.title
-    by = ", ".join(_plain(part) for part in (entry.author, source) if part)
-    enclosures = "\n".join(f"- [{_described(one)}]({one.url})" for one in entry.enclosures)
+    by = ", ".join(literal(part) for part in (entry.author, source) if part)
+    enclosures = "\n".join(f"- [{_described(one)}]({link_target(one.url)})" for one in entry.enclosures)
     text = "\n\n".join(part for part in (f"*{by}*" if by else "", entry.text, enclosures) if part)
     data = text.encode("utf-8", "replace")
     first = first_line(entry.text, strip="#*_>") or entry.url or "Untitled"
@@ -222,10 +213,6 @@ def _described(one: Enclosure) -> str:
     return f"{kind}, {rounded_size(one.size)}" if one.size else kind
 
 
-def _plain(text: str) -> str:
-    return text.translate({ord(char): f"\\{char}" for char in "\\`*_[]<"})
-
-
 def _clean_tags(tags: Sequence[str]) -> Iterator[str]:
     found = set()
     for tag in tags:
@@ -234,7 +221,3 @@ def _clean_tags(tags: Sequence[str]) -> Iterator[str]:
             if clean.casefold() not in found:
                 found.add(clean.casefold())
                 yield clean
-
-
-def _digest(text: str) -> bytes:
-    return blake2b(text.encode("utf-8", "replace"), digest_size=_DIGEST_BYTES).digest()

@@ -14,14 +14,14 @@ from unicodedata import normalize
 from urllib.parse import unquote
 from zipfile import ZipInfo
 
-from pknd.formats.capture.exports.html_markdown import (
+from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
+from pknd.formats.capture.exports.zips import copy_entry, is_visible, open_zip, read_entry, visible_files
+from pknd.formats.capture.html_markdown import (
     Element,
     markdown_of_element,
     markdown_of_html,
     parsed_html,
 )
-from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
-from pknd.formats.capture.exports.zips import copy_entry, is_visible, open_zip, read_entry, visible_files
 
 _ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 _EXPORT = re.compile(

@@ -1,9 +1,9 @@
-"""Markdown made of the HTML in which programs for notes keep their texts."""
+"""Markdown made of the HTML in exports and feeds."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from typing import Any
 
@@ -17,9 +17,10 @@ _BLOCKS = frozenset(
         *("en-note", "html", "body", "div", "p", "section", "article", "header", "footer", "main", "aside"),
         *("nav", "figure", "figcaption", "blockquote", "ul", "ol", "li", "dl", "dt", "dd", "pre", "hr"),
         *("table", "thead", "tbody", "tfoot", "tr", "td", "th", "h1", "h2", "h3", "h4", "h5", "h6"),
-        *("details", "summary", "center", "form", "fieldset", "address"),
+        *("details", "summary", "center", "form", "fieldset", "address", "caption"),
     }
 )
+_ONE_LINE = frozenset({"h1", "h2", "h3", "h4", "h5", "h6"})
 _UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
 _AROUND = {
     **dict.fromkeys(("b", "strong"), "**"),
@@ -31,6 +32,10 @@ _DOCTYPE = re.compile(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re
 _SPECIAL = re.compile(
     r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
 )
+_ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
+_BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
+_MOST_SPAN = 32
+"""Columns in which merged cells count."""
 _SIGNS = "`*<[_"
 _SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
 _RULE = re.compile(r"[-=_*]{2,}")
@@ -77,9 +82,17 @@ def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
     return visible_text(source) if root is None else markdown_of_element(root, replace)
 
 
-def markdown_of_element(element: Element, replace: Replace = lambda _: None) -> str:
-    """Convert a part of a parsed page."""
-    return _joined(_Converter(replace).blocks(element, 0))
+def markdown_of_element(
+    element: Element, replace: Replace = lambda _: None, *, is_foreign: bool = False
+) -> str:
+    """Convert a part of a parsed page. A list that the user typed by hand stays one; in a foreign text no
+    character becomes markup."""
+    return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
+
+
+def literal(text: str | None) -> str:
+    """Escape every character that may mean something within a line of Markdown."""
+    return _ANY_MARK.sub(r"\\\g<0>", _SPACES.sub(" ", text or ""))
 
 
 def parsed_html(source: str) -> Element | None:
@@ -99,18 +112,22 @@ def _is_cut(parser: Element) -> bool:
 
 
 class _Converter:
-    def __init__(self, replace: Replace) -> None:
+    def __init__(self, replace: Replace, *, is_foreign: bool) -> None:
+        self._is_foreign = is_foreign
+        self._text = literal if is_foreign else _text
         self._replace = replace
 
     def blocks(self, element: Element, level: int, sort: _Sort = _Sort.PARAGRAPH) -> list[_Block]:
         """Convert the children of an element."""
         if level > _MOST_LEVELS:
-            return [_Block(_text("".join(element.itertext())), sort)]
+            return [_Block(self._text("".join(element.itertext())), sort)]
         found: list[_Block] = []
-        run = [_text(element.text)]
+        run = [self._text(element.text)]
 
         def end_run() -> None:
-            text = _tidy("".join(run))
+            text = _tidy(_run(run))
+            if self._is_foreign and _name(element) not in _ONE_LINE:
+                text = _BEGINS_BLOCK.sub(r"\g<0>\\", text)
             run.clear()
             if text.startswith((_CHECKED, _UNCHECKED)) and _name(element) != "li":
                 found.append(_Block(f"- {text}", _Sort.ITEM))
@@ -130,9 +147,11 @@ class _Converter:
                 elif any(_name(one) in _BLOCKS for one in child.iter()):
                     end_run()
                     found += self.blocks(child, level + 1, sort)
+                    if name == "a" and (target := child.get("href")):
+                        found.append(_Block(f"[{literal(target)}]({link_target(target)})"))
                 else:
                     run.append(self._inline(child, name, level + 1))
-            run.append(_text(child.tail))
+            run.append(self._text(child.tail))
         end_run()
         return found
 
@@ -159,7 +178,7 @@ class _Converter:
     def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[_Block]:
         has_boxes = "--en-todo:true" in _style(element)
         lines: list[str] = []
-        number, mark = 0, ""
+        number, mark = _number(element, "start") - 1, ""
         for child in element:
             name = _name(child)
             if not name:
@@ -187,45 +206,82 @@ class _Converter:
         rows = [row for row in rows if row]
         if not rows:
             return self.blocks(element, level)
-        width = max(map(len, rows))
-        if width == 1:
-            return [block for [cell] in rows for block in self.blocks(cell, level + 1)]
+        caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
+        # Newsletters lay out their text in tables within tables, and blogs their code beside line numbers.
+        if max(map(len, rows)) == 1 or next(element.iterdescendants("table", "pre"), None) is not None:
+            return caption + [block for row in rows for cell in row for block in self.blocks(cell, level + 1)]
+        grid = list(_grid(rows))
+        width = max(map(len, grid))
         lines = []
-        for row in rows:
-            cells = [_joined(self.blocks(cell, level + 1, _Sort.LINE)).replace("|", "\\|") for cell in row]
-            cells = [re.sub(r"\s*\n\s*", "<br>", cell) for cell in cells]
+        for row in grid:
+            cells = [
+                "" if cell is None else _joined(self.blocks(cell, level + 1, _Sort.LINE)) for cell in row
+            ]
+            cells = [re.sub(r"\s*\n\s*", "<br>", cell.replace("|", "\\|")) for cell in cells]
             lines.append(f"| {' | '.join(cells + [''] * (width - len(cells)))} |")
         lines.insert(1, "|" + " --- |" * width)
-        return [_Block("\n".join(lines))]
+        return [*caption, _Block("\n".join(lines))]
 
     def _inline(self, element: Element, name: str, level: int) -> str:
         if name == "br":
             return _BREAK
         if name == "img":
-            source, words = element.get("src") or "", _text(element.get("alt"))
-            return f"![{words}]({_target(source)})" if source and not source.startswith("data:") else words
+            source, words = element.get("src") or "", self._text(element.get("alt"))
+            return (
+                f"![{words}]({link_target(source)})" if source and not source.startswith("data:") else words
+            )
         if name == "input":
             is_box = element.get("type") == "checkbox"
             return (_UNCHECKED if element.get("checked") is None else _CHECKED) if is_box else ""
         if name in ("code", "tt", "kbd", "samp"):
             text = " ".join("".join(element.itertext()).split())
-            return f"`{text}`" if text and "`" not in text else text
+            return f"`{text}`" if text and "`" not in text else self._text(text)
         if level > _MOST_LEVELS:
-            return _text("".join(element.itertext()))
-        text = "".join(self._parts(element, level))
+            return self._text("".join(element.itertext()))
+        text = _run(self._parts(element, level))
         if name == "a" and (target := element.get("href")):
-            return _around(text, "[", f"]({_target(target)})")
+            return _around(text, "[", f"]({link_target(target)})")
         mark = _AROUND.get(name)
         return text if mark is None or mark in text else _around(text, mark, mark)
 
     def _parts(self, element: Element, level: int) -> Iterator[str]:
-        yield _text(element.text)
+        yield self._text(element.text)
         for child in element:
             name = _name(child)
             if name and name not in _UNSEEN:
                 said = self._replace(child)
                 yield self._inline(child, name, level + 1) if said is None else said
-            yield _text(child.tail)
+            yield self._text(child.tail)
+
+
+def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
+    """Put cells in their columns. Markdown has no merged cells, so the places that one covers stay empty."""
+    covered_until: dict[int, int] = {}
+    for number, row in enumerate(rows):
+        line: list[Element | None] = []
+        for cell in row:
+            while covered_until.get(len(line), 0) > number:
+                line.append(None)
+            for column in range(len(line), min(len(line) + _number(cell, "colspan"), _MOST_SPAN)):
+                covered_until[column] = number + _number(cell, "rowspan")
+            line.append(cell)
+        yield line
+
+
+def _number(element: Element, attribute: str) -> int:
+    text = element.get(attribute) or ""
+    return int(text) if re.fullmatch("[0-9]{1,6}", text) else 1
+
+
+def _run(parts: Iterable[str]) -> str:
+    """Join the parts of a line so that `!` and a link make no picture, and two code spans stay two."""
+    found: list[str] = []
+    for part in filter(None, parts):
+        meeting = found[-1][-1] + part[0] if found else ""
+        if meeting == "![":
+            found[-1] = found[-1][:-1] + "\\!"
+        found.append(f" {part}" if meeting == "``" else part)
+    return "".join(found)
 
 
 def _name(element: Element) -> str:
@@ -255,9 +311,10 @@ def _tidy(text: str) -> str:
     return _BREAK.join(lines).strip()
 
 
-def _target(href: str) -> str:
-    href = href.strip()
-    return f"<{href}>" if re.search(r"[\s()]", href) and not re.search(r"[<>\n]", href) else href
+def link_target(href: str) -> str:
+    """Write an address as the target of a link."""
+    href = re.sub(r"[<>\r\n]", lambda sign: f"%{ord(sign[0]):02X}", href.strip())
+    return f"<{href}>" if re.search(r"[\s()]", href) else href
 
 
 def _around(text: str, begin: str, end: str) -> str:

@@ -1,0 +1,151 @@
+"""Identity of entries: the key under which each one of a feed is remembered.
+
+An id should name one entry for ever. But sites renumber their entries, and some give one id to all. So
+address, title, text and date are compared as well.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from hashlib import blake2b
+
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import Captured
+from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
+from pknd.library.authoring.returned_items import has_content
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.sources.feeds import StoredEntry
+
+_DIGEST_BYTES = 16
+_DAY_MS = 86_400_000
+_TITLE_CHARS = 60
+"""A record may have cut a title that is longer."""
+
+
+@value_class
+class ListedEntry:
+    """Entry that a feed lists. `guid` is the digest of its id; `spare` is its key if another entry has that.
+    `address` is the digest of an address that is its own."""
+
+    entry: FeedEntry
+    captured: Captured
+    guid: bytes
+    spare: bytes
+    address: bytes | None
+
+
+def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], Captured]) -> list[ListedEntry]:
+    """List the entries of a feed, oldest first, and one that is repeated once."""
+    distinct = {_repetition(one, facts.site): one for one in reversed(facts.entries)}
+    uses = Counter(one.url for one in distinct.values())
+    found = []
+    for one in distinct.values():
+        # Many podcasts give their home page as the address of each episode.
+        is_own = bool(one.url) and uses[one.url] == 1 and one.url != facts.site
+        recording = next((part.url for part in one.enclosures), "")
+        name = one.id if is_own or one.id != one.url else recording
+        words = f"{one.title}\n{one.time}\n{one.text}"
+        detail = one.url if is_own else f"{one.title or one.text}\n{one.time}\n{recording}"
+        address = digest_of(one.url) if is_own else None
+        found.append(
+            ListedEntry(one, capture(one), digest_of(name or words), digest_of(f"{name}\n{detail}"), address)
+        )
+    return found
+
+
+def _repetition(one: FeedEntry, site: str) -> tuple[object, ...]:
+    """Select what is equal if a feed lists an entry twice."""
+    time = one.time if one.url in ("", site, one.id) else None
+    return one.id or one.text, one.url, one.title or one.text, one.enclosures, time
+
+
+def keyed(
+    db: sqlite3.Connection, entries: list[ListedEntry], before: Mapping[bytes, StoredEntry]
+) -> dict[bytes, ListedEntry]:
+    """Give each entry the key of the remembered one that it continues, or a new key."""
+
+    @cache
+    def record(key: bytes) -> Record | None:
+        held = get(db, before[key].record)
+        return None if held is None else held.record
+
+    def same(one: ListedEntry, key: bytes) -> bool:
+        return _is_same(one, before[key], record(key))
+
+    uses = Counter(one.guid for one in entries)
+    addresses = {one.address for one in entries if one.address}
+    free = dict(before)
+    recent = [key for key, one in before.items() if one.listed or one.address in addresses]
+    # The surest signs come first, for all entries.
+    rules: tuple[Callable[[ListedEntry], Iterable[bytes]], ...] = (
+        lambda one: (key for key in (one.spare,) if key in free),
+        lambda one: (key for key in (one.guid,) if key in free and same(one, key)),
+        lambda one: (key for key in recent if key in free and same(one, key)),
+        lambda one: (
+            key
+            for key in (one.guid,)
+            if key in free and _is_corrected(one, before[key], record(key), is_shared=uses[key] > 1)
+        ),
+    )
+    keys: dict[int, bytes] = {}
+    for rule in rules:
+        for number, one in enumerate(entries):
+            if number not in keys and (key := next(iter(rule(one)), None)) is not None:
+                keys[number] = key
+                del free[key]
+    return {
+        keys.get(number, one.spare if one.guid in before or uses[one.guid] > 1 else one.guid): one
+        for number, one in enumerate(entries)
+    }
+
+
+def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:
+    """Tell whether the item of an entry says all that the entry says."""
+    held, new = get(db, last.record), one.captured
+    if held is None or not isinstance(item := held.record.body, Item):
+        return False
+    fields = (item.title, item.url, item.tags, held.record.dated)
+    return fields == (new.title, new.url, new.tags, new.dated) and has_content(held.record, new)
+
+
+def _is_same(one: ListedEntry, last: StoredEntry, record: Record | None) -> bool:
+    """Tell whether two entries are one, whatever their ids."""
+    same_address = one.address is not None and one.address == last.address
+    if record is None or not isinstance(item := record.body, Item):
+        # The user has retracted it, and it must not come again.
+        return same_address
+    time, same_title = one.entry.time, _has_title(item, one)
+    if same_address:
+        return (
+            same_title + (time is not None and time == record.dated) + has_content(record, one.captured) >= 2
+        )
+    if not same_title or time != record.dated:
+        return False
+    if item.url == one.captured.url:
+        return bool(time and time % _DAY_MS) or has_content(record, one.captured)
+    return bool(one.entry.text or time) and has_content(record, one.captured)
+
+
+def _is_corrected(one: ListedEntry, last: StoredEntry, record: Record | None, *, is_shared: bool) -> bool:
+    """Tell whether an entry continues the one that had its id. `is_shared`: others have that id too."""
+    if one.address is None or last.address is None:
+        return not is_shared
+    if one.address == last.address:
+        return True
+    if is_shared or record is None or not isinstance(item := record.body, Item):
+        return not is_shared
+    same_time = one.entry.time is not None and one.entry.time == record.dated
+    return same_time or _has_title(item, one) or (bool(one.entry.text) and has_content(record, one.captured))
+
+
+def _has_title(item: Item, one: ListedEntry) -> bool:
+    title = one.captured.title
+    return item.title == title or (len(item.title) > _TITLE_CHARS and title.startswith(item.title[:-1]))
+
+
+def digest_of(text: str) -> bytes:
+    return blake2b(text.encode("utf-8", "replace"), digest_size=_DIGEST_BYTES).digest()
