@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -129,3 +130,73 @@ def test_a_hostile_archive_is_refused_whole(ann: Node, tmp_path: Path) -> None:
     assert failed.returncode == 1
     assert "has an entry outside its folder" in failed.stderr
     assert not list((ann.home / "blocks" / "unfinished").glob("import-*"))
+
+
+@pytest.mark.parametrize("name", ["d/" * 1500 + "a.md", "fine.md/a.md"], ids=["deep", "file as folder"])
+def test_an_archive_that_no_disk_takes_is_refused(ann: Node, tmp_path: Path, name: str) -> None:
+    made.write_zip(tmp_path / "a.zip", {"fine.md": "Fine", name: "Odd"})
+    assert "unpack it" in ann.run("import", str(tmp_path / "a.zip"), "--yes").stderr
+
+
+def test_archives_and_exports_in_a_folder_stay_private(ann: Node, tmp_path: Path) -> None:
+    made.write_zip(tmp_path / "packed.zip", {"diary.md": "Mine"})
+    made.write_zip(tmp_path / "drawing.vsdx", {"[Content_Types].xml": "<t/>"})
+    (tmp_path / "old.tar.gz").write_bytes(gzip.compress(b"notes"))
+    (tmp_path / "seven").write_bytes(b"7z\xbc\xaf\x27\x1c\0\4")
+    (tmp_path / "pins.json").write_text(made.PINBOARD_JSON)
+    (tmp_path / "blog.xml").write_text('<rss xmlns:wp="http://wordpress.org/export/1.2/"/>')
+    done = _import(ann, tmp_path, "--to", "public")
+    private = {"packed.zip", "old.tar.gz", "seven", "pins.json", "blog.xml"}
+    assert {Path(one["path"]).name for one in done["notes"] if "stays private" in one["note"]} == private
+    items = _items(ann)
+    assert {items[name]["audience"] for name in private} == {"private"}
+    assert items["drawing.vsdx"]["audience"] == "public"
+    assert _import(ann, tmp_path, "--to", "public")["imported"] == 0
+    # The user's own word on one file holds until the file changes.
+    ann.pkn("publish", str(tmp_path / "packed.zip"), "--to", "trusted", "--yes")
+    assert _import(ann, tmp_path)["imported"] == _import(ann, tmp_path, "--to", "public")["imported"] == 0
+    made.write_zip(tmp_path / "packed.zip", {"diary.md": "More of mine"})
+    assert [one["audience"] for one in _import(ann, tmp_path, "--dry-run")["files"]] == ["private"]
+
+
+def test_a_zip_of_notes_is_judged_file_by_file(ann: Node, tmp_path: Path) -> None:
+    files = {
+        "log.md": "---\ndraft: true\n---\nA",
+        "open.md": "B",
+        "all.json": "{}",
+        "x.md": "C",
+        ".pknignore": "x.md",
+    }
+    made.write_zip(tmp_path / "a.zip", {f"mixed/{name}": text for name, text in files.items()})
+    planned = _import(ann, tmp_path / "a.zip", "--dry-run")["files"]
+    assert {Path(one["path"]).name: one["audience"] for one in planned} == {
+        "log.md": "private",
+        "open.md": "trusted",
+        "all.json": "private",
+    }
+
+
+def test_different_notes_stay_different_items(ann: Node, tmp_path: Path) -> None:
+    def bring(notebook: str, *notes: tuple[str, str], year: int = 2011) -> int:
+        path = tmp_path / f"{notebook}.enex"
+        path.write_text(made.enex(*(made.enex_note(*one, f"{year}0102T030405Z") for one in notes)))
+        before = len(ann.pkn("list", "--limit", "1000")["items"])
+        _import(ann, path)
+        return len(ann.pkn("list", "--limit", "1000")["items"]) - before
+
+    assert bring("My boat", ("Untitled", "Sand the hull")) == 1
+    assert bring("Car", ("Untitled", "Check oil")) == 1
+    assert bring("Car", ("Lamps", "Left one flickers")) == 1
+    assert bring("My boat", ("Mast", "Buy varnish"), ("Hull", "Sand the hull twice")) == 1
+    assert bring("Van", ("Lamps", "Left one flickers still")) == 0
+    form = "Present, absent, agenda, decisions. " * 20
+    assert bring("Work", ("May", form), year=2012) == bring("Club", ("June", form), year=2013) == 1
+
+
+def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
+    with running(one := Node("Ann", tmp_path / "a")), running(other := Node("Ben", tmp_path / "b")):
+        one.pkn("publish", "-", text="# Plans until 2031-05-06\n\nMany.")
+        one.pkn("export", "markdown", str(tmp_path / "out"))
+        _import(other, tmp_path / "out")
+        [item] = _items(other).values()
+        assert other.pkn("show", item["id"])["dated"] is None

@@ -99,7 +99,7 @@ _CONFLICT_MARK = re.compile(
     | \(sfconflict\ [^()]*\)                                # Seafile
     | -\d{4,6}-\d{4}_\w*conflict                            # Synology Drive
     | [(\[]conflicted(?:\ \d+)?[)\]] | \[conflict(?:\ \d+)?\]  # pCloud, Google Drive
-    | \.conflict\d*(?:\.\w+)?$ | \.\.path[12]$              # Resilio, rclone
+    | \.conflict(?:\d*|\d+\.\w+)$ | \.\.path[12]$           # rclone
     | \(\#\ (?:edit\ conflict|name\ clash)\ [^()]*\)        # Proton Drive
     | \((?:case|selective\ sync|unicode\ encoding|white\ ?space)\ conflict[\ \d]*\)  # Dropbox
     | -safebackup-\d{4}                                     # OneDrive for Linux
@@ -119,7 +119,7 @@ _COPY_WORD = re.compile(
 _CONFLICT_TIME = re.compile(
     r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
 )
-_MERGE_TOOL = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._]\d{3,7}\.\w+$")
+_MERGE_TOOL = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
 _CONFLICT_COPY = "a copy from a sync conflict"
 
 
@@ -148,6 +148,8 @@ def clutter_file(name: str) -> str | None:
     """Say why a file is clutter."""
     if _MERGE_TOOL.search(name):
         return "a copy from a merge conflict"
+    if re.search(r"\.Conflict\.\w+$", name):  # Resilio
+        return _CONFLICT_COPY
     name = name.lower()
     if name.startswith(("~$", ".~lock.", ".#")) or name.endswith((".laccdb", ".idlk")):
         return "a lock file"
@@ -164,9 +166,15 @@ def clutter_file(name: str) -> str | None:
     return _CONFLICT_COPY if _is_conflict_copy(name) else None
 
 
+def _is_conflict_remark(remark: str) -> bool:
+    is_terse = len(remark.split()) <= 4 or "conflicted copy" in remark or re.search(r"\d{4}", remark)
+    is_copy = (is_terse and _COPY_WORD.search(remark)) or _CONFLICT_TIME.search(remark)
+    return bool(is_copy and _CONFLICT_WORD.search(remark))
+
+
 def _is_conflict_copy(name: str) -> bool:
     """Judge a name in small letters. One word is not enough: people write notes on conflicts."""
     return _CONFLICT_MARK.search(name) is not None or any(
-        _CONFLICT_WORD.search(remark) and (_COPY_WORD.search(remark) or _CONFLICT_TIME.search(remark))
+        _is_conflict_remark(remark)
         for remark in _REMARK.findall(unicodedata.normalize("NFKC", name)) + _REMARK.findall(name)
     )

@@ -36,6 +36,8 @@ _ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
 _BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
 _MOST_SPAN = 32
 """Columns in which merged cells count."""
+CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+"""Characters that lxml reads, but refuses to put into an element."""
 _SIGNS = "`*<[_"
 _SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
 _RULE = re.compile(r"[-=_*]{2,}")
@@ -179,10 +181,8 @@ class _Converter:
         has_boxes = "--en-todo:true" in _style(element)
         lines: list[str] = []
         number, mark = _number(element, "start") - 1, ""
-        for child in element:
+        for child in _list_entries(element):
             name = _name(child)
-            if not name:
-                continue
             if name in ("ul", "ol") and lines:
                 # Evernote has an inner list beside the entry that it belongs to.
                 inner = _joined(self._list(child, level + 1, is_numbered=name == "ol"))
@@ -252,6 +252,24 @@ class _Converter:
                 said = self._replace(child)
                 yield self._inline(child, name, level + 1) if said is None else said
             yield self._text(child.tail)
+
+
+def _list_entries(element: Element) -> Iterator[Element]:
+    """List the entries of a list. Text and inline elements that stand between them become entries too."""
+    loose = element.makeelement("li")
+    loose.text = CONTROLS.sub(" ", element.text or "")
+    for child in [*element, None]:
+        if child is not None and _name(child) not in _BLOCKS:
+            loose.append(child)
+            continue
+        if (loose.text or "").strip() or any(
+            _name(one) not in ("", "br") or (one.tail or "").strip() for one in loose
+        ):
+            yield loose
+        if child is not None:
+            yield child
+            loose = element.makeelement("li")
+            loose.text = CONTROLS.sub(" ", child.tail or "")
 
 
 def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:

@@ -9,7 +9,7 @@ from urllib.parse import quote, urljoin
 
 import nh3
 
-from pknd.formats.capture.html_markdown import Element, literal, markdown_of_element, parsed_html
+from pknd.formats.capture.html_markdown import CONTROLS, Element, literal, markdown_of_element, parsed_html
 
 _MEDIA = {
     "img": "Picture",
@@ -27,7 +27,6 @@ _ATTRIBUTES = {
 }
 _TAG = re.compile(r"</?([a-zA-Z][\w:]*)(\s[^<>]*|/)?>")
 _NOT_IN_TARGETS = re.compile(r"[\s()<>\\|`\x00-\x1f]")
-_CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 ADDRESS_CHARS = 4_000
 _LINE_CHARS = 500
 
@@ -35,13 +34,13 @@ _LINE_CHARS = 500
 def markdown_of(source: str, base: str) -> str:
     """Convert foreign HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
     clean = nh3.clean(
-        _CONTROLS.sub(" ", source),
+        CONTROLS.sub(" ", source),
         tags=_TAGS,
         attributes=_ATTRIBUTES,
         link_rel=None,
         url_schemes={"http", "https"},
     )
-    root = parsed_html(_CONTROLS.sub(" ", clean))
+    root = parsed_html(CONTROLS.sub(" ", clean))
     if root is None:
         return literal(plain(clean))
     for element in list(root.iter(*_MEDIA)):

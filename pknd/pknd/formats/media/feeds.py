@@ -127,8 +127,9 @@ def _caption(one: Mapping[str, Any], part: str) -> str:
 
 
 def _is_played(media: Mapping[str, Any]) -> bool:
-    kind = _media_type(media.get("type"), str(media.get("url"))) or str(media.get("medium"))
-    return kind.startswith(_PLAYED)
+    kind = _media_type(media.get("type"), str(media.get("url")))
+    # A video of no known type is mostly the page of a player.
+    return kind.startswith(_PLAYED) or media.get("medium") == "audio"
 
 
 def _json_feed(data: bytes, address: str) -> FeedFacts | None:

@@ -13,6 +13,7 @@ from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
 from pknd.formats.capture.html_markdown import link_target, literal
+from pknd.formats.capture.marks import plain_inline
 from pknd.formats.capture.tags import BadTag, clean_tag
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.authoring.publisher import Draft, Made
@@ -72,7 +73,7 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     known: list[StoredEntry] = []
     listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
     for guid, one in listed.items():
-        address, digest = one.address, digest_of(repr((one.entry, feed.tags)))
+        address, digest = one.address, one.digest
         last, same = before.get(guid), elsewhere.get(address or b"")
         if last is None and same is not None and same.feed != feed.number:
             known.append(
@@ -160,7 +161,7 @@ def captured_entry(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> Capt
     enclosures = "\n".join(f"- [{_described(one)}]({link_target(one.url)})" for one in entry.enclosures)
     text = "\n\n".join(part for part in (f"*{by}*" if by else "", entry.text, enclosures) if part)
     data = text.encode("utf-8", "replace")
-    first = first_line(entry.text, strip="#*_>") or entry.url or "Untitled"
+    first = plain_inline(first_line(entry.text, strip="#>")) or entry.url or "Untitled"
     return Captured(
         kind=ItemKind.BOOKMARK,
         title=entry.title or (first if len(first) <= _TITLE_CHARS else f"{first[: _TITLE_CHARS - 1]}…"),

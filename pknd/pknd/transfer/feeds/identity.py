@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from functools import cache
 from hashlib import blake2b
 
@@ -29,13 +30,14 @@ _TITLE_CHARS = 60
 @value_class
 class ListedEntry:
     """Entry that a feed lists. `guid` is the digest of its id; `spare` is its key if another entry has that.
-    `address` is the digest of an address that is its own."""
+    `address` is the digest of an address that is its own, and `digest` that of all but its id."""
 
     entry: FeedEntry
     captured: Captured
     guid: bytes
     spare: bytes
     address: bytes | None
+    digest: bytes
 
 
 def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], Captured]) -> list[ListedEntry]:
@@ -51,9 +53,9 @@ def listed_entries(facts: FeedFacts, capture: Callable[[FeedEntry], Captured]) -
         words = f"{one.title}\n{one.time}\n{one.text}"
         detail = one.url if is_own else f"{one.title or one.text}\n{one.time}\n{recording}"
         address = digest_of(one.url) if is_own else None
-        found.append(
-            ListedEntry(one, capture(one), digest_of(name or words), digest_of(f"{name}\n{detail}"), address)
-        )
+        guid, spare, captured = digest_of(name or words), digest_of(f"{name}\n{detail}"), capture(one)
+        digest = digest_of(repr((replace(one, id=""), captured.tags)))
+        found.append(ListedEntry(one, captured, guid, spare, address, digest))
     return found
 
 
@@ -117,7 +119,7 @@ def _is_same(one: ListedEntry, last: StoredEntry, record: Record | None) -> bool
     same_address = one.address is not None and one.address == last.address
     if record is None or not isinstance(item := record.body, Item):
         # The user has retracted it, and it must not come again.
-        return same_address
+        return one.digest == last.digest
     time, same_title = one.entry.time, _has_title(item, one)
     if same_address:
         return (

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -26,6 +25,7 @@ from pkn_protocol.control.feeds import (
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.tags import clean_tags
@@ -309,11 +309,10 @@ def _found(db: sqlite3.Connection, ref: str) -> StoredFeed:
 
 
 def _usable_tags(tags: Sequence[str]) -> tuple[str, ...]:
-    found: list[str] = []
-    for tag in tags:
-        with suppress(DomainError):
-            found += clean_tags([tag])
-    return tuple(found)
+    """Make tags of the names of folders: without invisible characters, and cut to the length of a tag."""
+    visible = ("".join(char for char in tag if char.isprintable() or char in "\u200c\u200d") for tag in tags)
+    cut = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
+    return clean_tags(tag for tag in cut if tag.strip("# "))
 
 
 def _name(feed: StoredFeed) -> str:

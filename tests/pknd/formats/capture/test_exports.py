@@ -322,3 +322,61 @@ def test_a_private_address_stays_private_and_titles_stay_whole(tmp_path: Path) -
     (tmp_path / "a").write_text(json.dumps([{"description": title, "extended": "", "href": "http://nas/"}]))
     [text] = texts(tmp_path / "a").values()
     assert title in text and 'private: "true"' in text
+
+
+def test_a_workspace_of_notion_in_parts(tmp_path: Path) -> None:
+    page, table = f"Boats {'a' * 32}.md", f"Sails {'b' * 32}"
+    made.write_zip(tmp_path / "1", {page: f"[Sails]({table.replace(' ', '%20')}.csv)"})
+    made.write_zip(tmp_path / "2", {f"{table}.csv": "a", f"{table}_all.csv": "a\nb"})
+    made.write_zip(tmp_path / "a.zip", {f"Export-x-Part-{n}.zip": (tmp_path / n).read_bytes() for n in "12"})
+    assert texts(tmp_path / "a.zip") == {"Boats.md": "[Sails](Sails.csv)"}
+
+
+def test_keep_in_another_language(tmp_path: Path) -> None:
+    note = {
+        "isTrashed": False,
+        "userEditedTimestampUsec": 1_700_000_000_000_000,
+        "listContent": [{"text": "Rope", "isChecked": True}],
+        "labels": [{"name": "boat"}],
+        "attachments": [{"filePath": "p.jpeg", "mimetype": "image/jpeg"}],
+    }
+    files = {"a.json": json.dumps(note), "b.json": json.dumps({**note, "isTrashed": True}), "p.jpg": "p"}
+    made.write_zip(tmp_path / "a.zip", {f"Takeout/Notizen/{name}": one for name, one in files.items()})
+    assert texts(tmp_path / "a.zip") == {
+        "Rope.md": '---\ntitle: "Rope"\ntags: ["boat"]\n---\n- [x] Rope\n\n![](attachments/p.jpg)\n'
+    }
+
+
+def test_simplenote_and_bear_leave_their_trash_and_keep_notes_private(tmp_path: Path) -> None:
+    notes = {"activeNotes": [{"id": "1", "content": "Rope\r\nlong"}], "trashedNotes": [{"content": "Old"}]}
+    made.write_zip(tmp_path / "a.zip", {"source/notes.json": json.dumps(notes), "trash/Old.txt": "Old"})
+    assert texts(tmp_path / "a.zip") == {"Rope.md": '---\ntitle: "Rope"\n---\nRope\nlong\n'}
+    files = {}
+    for name, trashed in (("Rope", 0), ("Old", 1)):
+        facts = {"net.shinyfrog.bear": {"trashed": trashed, "creationDate": "2023-11-14T22:13:20Z"}}
+        files[f"{name}.textbundle/info.json"] = json.dumps(facts)
+        files[f"{name}.textbundle/text.md"] = "---\ndraft: true\n---\nLong"
+    made.write_zip(tmp_path / "b.bear2bk", dict(files))
+    [(name, text)] = texts(tmp_path / "b.bear2bk").items()
+    assert name == "Rope.md" and text.startswith('---\nprivate: "true"')
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        'URL,Title,Selection,Folder,Timestamp,Tags\nhttps://example.org/,A,,b,1700000000,"[""a""]"',
+        "title,excerpt,url,folder,tags,created,cover\nA,,https://example.org/,b,a,2023-11-14T22:13:20.000Z,",
+        "Title,URL,Document tags,Saved date\nA,https://example.org/,\"['a', 'b']\",2023-11-14 22:13:20+00:00",
+    ],
+)
+def test_tables_of_other_services(tmp_path: Path, table: str) -> None:
+    (tmp_path / "a.csv").write_text(table)
+    [text] = texts(tmp_path / "a.csv").values()
+    assert text == '---\ntitle: "A"\ntags: ["a", "b"]\nurl: "https://example.org/"\n---\n\n'
+
+
+def test_names_in_a_zip_are_read_as_they_were_meant(tmp_path: Path) -> None:
+    path = tmp_path / "a.zip"
+    made.write_zip(path, {"MXXXwe.md": "a", "sea\\Tern.md": "b", "Plan: May.md": "c"})
+    path.write_bytes(path.read_bytes().replace(b"XXX", "o\u0308".encode()))
+    assert set(texts(path)) == {"Möwe.md", "sea/Tern.md", "Plan: May.md"}

@@ -39,7 +39,7 @@ def test_rss_atom_and_json_say_the_same(reader: FeedReader) -> None:
 
     atom = read(reader, ATOM, "application/atom+xml")
     [one] = atom.entries
-    assert (atom.title, one.title, one.author, one.tags) == ("Dünen", "Über Sand", "Jörg", ("sand",))
+    assert (atom.title, one.title, one.author, one.tags) == ("Dünen", "Über <b> Sand", "Jörg", ("sand",))
     assert (one.url, one.time) == ("http://wind.example/blog/sand", 1_793_523_600_000)
     assert one.text == (
         "## Dunes\n\n- one\n- [two](http://wind.example/two)\n\n[a dune](http://wind.example/blog/p.png)"

@@ -1,0 +1,49 @@
+"""Names of leftovers, and names of notes that only look like them."""
+
+from __future__ import annotations
+
+import pytest
+
+from pknd.formats.capture.clutter import clutter_file, clutter_folder
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "plan (In Konflikt stehende Kopie von PC (2) 2023-05-06)",
+        "plan (Copie en conflit de PC 2023-05-06)",
+        "plan (co\u0301pia em conflito de PC 2023-05-06)",
+        "plan (Конфликтующая копия с компьютера PC 2023-05-06)",
+        "plan (PC の競合コピー 2023-05-06)",
+        "plan (Conflicted copy Phone 202305061200)",
+        "plan (conflict 2023-05-06-12-00-00)",
+        "plan (SFConflict PC 2023-05-06-12-00-00)",
+        "plan_PC_May-06-120000-2023_Conflict",
+        "plan [conflicted 2]",
+    ],
+)
+def test_conflict_copies_of_files_and_folders(name: str) -> None:
+    assert clutter_file(f"{name}.md") == clutter_folder(name, set()) == "a copy from a sync conflict"
+
+
+@pytest.mark.parametrize(
+    "name", ["a.md.BAK", "a.md.orig", "a.md.save.1", "a.md.crswap", "a_REMOTE_4711.md", "a (Autosaved).xlsx"]
+)
+def test_leftovers_of_editors(name: str) -> None:
+    assert clutter_file(name)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "Team (conflict).md",
+        "Talk (conflict of interest 2023-05-06).md",
+        "a (copy).md",
+        "game.save",
+        "DB_BACKUP_2023.md",
+        "git.conflict.md",
+        "Git (how to copy a conflict).md",
+    ],
+)
+def test_notes_with_similar_names_are_taken(name: str) -> None:
+    assert clutter_file(name) is None
