@@ -168,5 +168,4 @@ def _fields(held: Held, item: Item, view: PeopleView) -> NotedFields:
     audience = audience_label(view, record.audience or PUBLIC)
     if record.author != view.me and audience != PUBLIC:
         audience = PRIVATE
-    date = record.time if record.dated is None else record.dated
-    return NotedFields(item.title, record.kind, audience, item.tags, item.lang, date, item.url)
+    return NotedFields(item.title, record.kind, audience, item.tags, item.lang, record.dated, item.url)

@@ -31,6 +31,7 @@ from pknd.storage.store.sources.feeds import (
     note_listed,
     put_enclosures,
     put_entries,
+    rename_entries,
 )
 from pknd.transfer.feeds.identity import digest_of, is_unchanged, keyed, listed_entries
 
@@ -53,11 +54,13 @@ class PlannedEntry:
 
 @value_class
 class Plan:
-    """`known` are entries that another feed has brought already; `listed` all that the feed has now."""
+    """`known` are entries that another feed has brought already; `listed` all that the feed has now.
+    `renamed` has the old and the new key of entries whose id has changed."""
 
     write: tuple[PlannedEntry, ...] = ()
     known: tuple[StoredEntry, ...] = ()
     listed: frozenset[bytes] = frozenset()
+    renamed: tuple[tuple[bytes, bytes], ...] = ()
 
     @property
     def new(self) -> int:
@@ -72,9 +75,9 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
     write: list[PlannedEntry] = []
     known: list[StoredEntry] = []
     listed = keyed(db, listed_entries(facts, lambda one: captured_entry(one, feed, facts)), before)
-    for guid, one in listed.items():
+    for guid, (one, last) in listed.items():
         address, digest = one.address, one.digest
-        last, same = before.get(guid), elsewhere.get(address or b"")
+        same = elsewhere.get(address or b"")
         if last is None and same is not None and same.feed != feed.number:
             known.append(
                 StoredEntry(feed.number, guid, address, digest, same.item, same.record, now, same.expires)
@@ -97,7 +100,8 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         else:
             continue
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
-    return Plan(tuple(write), tuple(known), frozenset(listed))
+    renamed = tuple((last.guid, guid) for guid, (_, last) in listed.items() if last and last.guid != guid)
+    return Plan(tuple(write), tuple(known), frozenset(listed), renamed)
 
 
 def remember(
@@ -106,6 +110,7 @@ def remember(
     """Note what was written, in the transaction that writes it."""
 
     def work(db: sqlite3.Connection) -> None:
+        rename_entries(db, feed, plan.renamed)
         put_entries(db, [*plan.known, *_written(plan.write, made)])
         note_listed(db, feed, plan.listed, now=now)
         for one, record in zip(plan.write, made, strict=True):

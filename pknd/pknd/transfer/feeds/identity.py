@@ -67,8 +67,8 @@ def _repetition(one: FeedEntry, site: str) -> tuple[object, ...]:
 
 def keyed(
     db: sqlite3.Connection, entries: list[ListedEntry], before: Mapping[bytes, StoredEntry]
-) -> dict[bytes, ListedEntry]:
-    """Give each entry the key of the remembered one that it continues, or a new key."""
+) -> dict[bytes, tuple[ListedEntry, StoredEntry | None]]:
+    """Give each entry its key, and the remembered entry that it continues, which may have had another key."""
 
     @cache
     def record(key: bytes) -> Record | None:
@@ -99,10 +99,14 @@ def keyed(
             if number not in keys and (key := next(iter(rule(one)), None)) is not None:
                 keys[number] = key
                 del free[key]
-    return {
-        keys.get(number, one.spare if one.guid in before or uses[one.guid] > 1 else one.guid): one
-        for number, one in enumerate(entries)
-    }
+    found = {}
+    for number, one in enumerate(entries):
+        key = keys.get(number, b"")
+        last = before.get(key)
+        if key not in (one.guid, one.spare):
+            key = one.spare if one.guid in before or uses[one.guid] > 1 else one.guid
+        found[key] = one, last
+    return found
 
 
 def is_unchanged(db: sqlite3.Connection, one: ListedEntry, last: StoredEntry) -> bool:

@@ -162,6 +162,14 @@ def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
         )
 
 
+def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes, bytes]]) -> None:
+    """Move entries from their old keys to new ones."""
+    db.executemany(
+        "UPDATE OR IGNORE feed_entry SET guid = ? WHERE feed = ? AND guid = ?",
+        [(new, feed, old) for old, new in keys],
+    )
+
+
 def note_listed(db: sqlite3.Connection, feed: int, listed: Collection[bytes], *, now: int) -> None:
     """Note which entries a feed still has, and forget the others once their items have expired."""
     db.execute("UPDATE feed_entry SET listed = 0 WHERE feed = ?", (feed,))
