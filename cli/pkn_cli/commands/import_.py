@@ -74,7 +74,8 @@ def import_paths(
     matter can narrow the audience, never widen it. A file gets more readers than it had only after your yes.
 
     A file can be an export of another program: browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
-    Evernote, Joplin, Notion, or a zip of an Obsidian vault or of other notes. The feeds of an OPML file are
+    Instapaper, Raindrop, Readwise, Evernote, Joplin, Notion, Google Keep, Simplenote, Bear, or a zip of an
+    Obsidian vault or of other notes. Other archives stay private. The feeds of an OPML file are
     followed. A bundle (pkn export bundle) adds the items that its people share with you.
 
     Keys, passwords, caches, trash, hidden files, and files that .gitignore or .pknignore names are left out.

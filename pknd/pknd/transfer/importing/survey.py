@@ -17,6 +17,7 @@ from pkn_protocol.control.work import FailedFile, ImportRequest
 from pkn_protocol.records.ids import Cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.exports.unread import is_kept_private
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
 from pknd.library.authoring.attachments import MARKUP
@@ -151,7 +152,7 @@ class Survey:
             if source is None and self.retracted is not None:
                 one.is_retracted = was_retracted(db, file) or any(self.retracted.matching(captured.text))
             one.has_place = keeps_place(captured)
-            one.is_shown = captured.audience is None and not _is_note(captured)
+            one.is_shown = (captured.audience is None or is_kept_private(captured)) and not _is_note(captured)
             self.files[number] = one
             if hrefs := hrefs_of(captured):
                 self._hrefs[number] = hrefs
@@ -162,6 +163,9 @@ class Survey:
                 self.items[number] = source.item
                 one.before = audience_of_source(db, source)
                 one.is_shown = one.is_shown and not is_standalone(db, source.item)
+                if is_kept_private(captured) and source.digest == file.digest and one.before:
+                    # The user may have shared this very archive. It keeps its readers, and gets no others.
+                    one.readers = replace(one.readers, stated=one.before)
             if source is None or source.digest != file.digest:
                 self.kept.put(number, captured)
                 self.new_chars += len(captured.text or "")
@@ -303,7 +307,8 @@ class Survey:
             return kept
         one = self.files[number]
         captured = self._capture(path := self.path(number))
-        if captured.audience != one.readers.stated or digest_of(path, captured) != one.file.digest:
+        has_other_readers = captured.audience != one.readers.stated and not is_kept_private(captured)
+        if has_other_readers or digest_of(path, captured) != one.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
         return captured

@@ -148,3 +148,9 @@ async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path)
             assert answer.status == 404
         with pytest.raises(DomainError):
             await daemon.own_feeds.stop(served.number)
+
+
+async def test_a_feed_names_its_own_address(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        await exported(daemon, tmp_path / "my feed.xml")
+    assert f'<link rel="self" href="{BASE}my%20feed.xml"' in (tmp_path / "my feed.xml").read_text()
