@@ -88,7 +88,7 @@ def test_an_import_offers_to_retract_what_went_too_far(
     status, shown = on_terminal("import", str(tmp_path), typed="y\n\n")
     assert status == 0 and "more people than their files now allow" in shown and "Note 0" in shown
     assert "/n/a.md" not in shown and "/n/b.md is now for everybody" in shown
-    assert [asked.body.get("dry_run", False) for asked in daemon.asked] == [True, False, True]
+    assert [asked.body.get("dry_run", False) for asked in daemon.asked if asked.body] == [True, False, True]
     assert on_terminal("import", str(tmp_path), typed="y\ny\n")[0] == 0
     assert (daemon.body()["items"], daemon.body().get("dry_run", False)) == ([ITEM], False)
     assert "at once: pkn retract h2kq7xmv3a k5wd3nqz7e\n" in run("import", str(tmp_path)).stderr

@@ -87,9 +87,9 @@ def test_import_counts_first_and_asks_once(daemon: FakeDaemon, on_terminal: Term
     daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
     status, shown = on_terminal("import", str(tmp_path), typed="n\n")
     assert status == 1 and "12 files: 12 to trusted; 3 unchanged" in shown
-    assert [asked.body.get("dry_run", False) for asked in daemon.asked] == [True]
+    assert [asked.body.get("dry_run", False) for asked in daemon.asked if asked.body] == [True]
     assert on_terminal("import", str(tmp_path), typed="y\n")[0] == 0
-    assert [asked.body.get("dry_run", False) for asked in daemon.asked] == [True, True, False]
+    assert [asked.body.get("dry_run", False) for asked in daemon.asked if asked.body] == [True, True, False]
 
 
 def test_the_secret_leaves_the_disk_only_after_a_yes(daemon: FakeDaemon, on_terminal: Terminal) -> None:
@@ -173,7 +173,7 @@ def test_publish_opens_the_editor(daemon: FakeDaemon, on_terminal: Terminal, tmp
 def test_an_editor_that_saved_nothing_publishes_nothing(daemon: FakeDaemon, on_terminal: Terminal) -> None:
     status, shown = on_terminal("publish", VISUAL="true")
     assert status == 1 and "you changed nothing" in shown
-    assert daemon.asked == []
+    assert "POST" not in [asked.method for asked in daemon.asked]
 
 
 def test_what_takes_longer_shows_progress_and_takes_it_away(

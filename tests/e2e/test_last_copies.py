@@ -17,7 +17,7 @@ from tests.e2e.inside import Inside
 from tests.e2e.machines import befriend, meet, until_read, write
 from tests.e2e.test_old_state import back_up, go_back
 
-FORMS = ["markdown", "site", "bundle"]
+FORMS = ["markdown", "site", "feed", "bundle"]
 
 
 async def ask(person: Inside, method: str, route: str, **body: Any) -> Any:

@@ -13,17 +13,21 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
+from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
+from pknd.storage.store.store import Store
 from pknd.transfer.exporting.feed_writer import FeedWriter
 from pknd.transfer.exporting.file_names import portable_name
+from pknd.transfer.exporting.last_copies import feed_holds_more
 
 _FETCH_SECONDS = 30.0
 _ID_CHARS = 10
 
 
 class FeedExport:
-    def __init__(self, writer: FeedWriter) -> None:
+    def __init__(self, store: Store, writer: FeedWriter) -> None:
+        self._store = store
         self._writer = writer
 
     async def run(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
@@ -51,6 +55,9 @@ class FeedExport:
                 folder.mkdir(exist_ok=True)
                 if not await self._save(item, folder / name):
                     missing.append(item.title)
+            earlier = None
+            if await self._store.read(lambda db: feed_holds_more(db, path)):
+                earlier = shown(await asyncio.to_thread(set_aside, path))
             # The feed comes last, so that it never names what is not there yet.
             await asyncio.to_thread(_replace, path, text)
         except OSError as error:
@@ -59,7 +66,9 @@ class FeedExport:
                 f"{shown(path)} cannot be written: {error.strerror}",
                 "choose another place",
             ) from error
-        yield ExportedFeed(str(path), entries, len(media), str(folder) if media else None, tuple(missing))
+        yield ExportedFeed(
+            str(path), entries, len(media), str(folder) if media else None, tuple(missing), earlier
+        )
 
     async def _save(self, item: ItemDetail, path: Path) -> bool:
         """Save a content, unless it lies there already; whether it could be had."""

@@ -45,7 +45,7 @@ class OwnFeeds:
         self._site = site
 
     def export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        return FeedExport(self._writer).run(request)
+        return FeedExport(self._env.store, self._writer).run(request)
 
     async def serve(self, choice: FeedChoice) -> ServedFeed:
         """Serve a feed from now on, also after a restart."""

@@ -101,7 +101,7 @@ class Follower:
         found = await in_own_thread(partial(scan, self.folder, known))
         if found is None:
             return None
-        chosen = Chosen(list(found.changed.values()), self.folder.usual, keeps=True)
+        chosen = Chosen(list(found.changed.values()), self.folder.usual, keeps=True, left_out=found.others)
         request = ImportRequest((str(self.folder.path),), self.folder.audience, dry_run=True)
         return (await self._import(request, chosen)).files
 
