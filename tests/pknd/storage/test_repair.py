@@ -192,7 +192,7 @@ async def test_a_backup_brings_back_no_file_name_of_what_was_retracted_since(hom
     assert repair(home, now=NOW).repaired
     with contextlib.closing(open_database(home / "pkn.db")) as db:
         assert db.execute("SELECT path FROM source").fetchall() == []
-        assert was_retracted(db, SourceFile(file.path, file.digest))
+        assert was_retracted(db, file)
 
 
 def test_a_volume_that_is_full_at_the_end_leaves_the_home_as_it_was(

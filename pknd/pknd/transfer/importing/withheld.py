@@ -29,9 +29,7 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
         path = shown(one.file.path)
         if refuses and wanted == survey.asked and widens(wanted, now, people):
             check_widening(people, path, now, wanted, confirmed=False)
-        text = (
-            f"it is for {readers_in_words(people, now)} until you confirm {readers_in_words(people, wanted)}"
-        )
+        text = f"it is for {readers_in_words(people, now)}, and has not gone to {readers_in_words(people, wanted)}"
         step = _import_for(path, wanted, people) if survey.keeps else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
     return notes

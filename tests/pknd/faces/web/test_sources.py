@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.summaries import ListFilter
@@ -55,3 +56,16 @@ async def test_a_folder_is_followed_after_its_plan(anna: Inside, browser: Browse
     assert "2 files came in" in (await browser.send("/folders", do="follow", path=notes, to="public"))[1]
     assert (await browser.send("/folders", do="plan", path=notes))[0] == 422
     assert notes not in (await browser.send("/folders", do="unfollow", folder=notes))[1]
+
+
+async def test_more_readers_need_a_check_box(browser: Browser, tmp_path: Path) -> None:
+    notes = str(write(tmp_path / "notes", {"kale.md": KALE}))
+    await browser.send("/folders", do="follow", path=notes, to="private")
+    assert 'name="widen"' in (await browser.send("/folders", do="plan", path=notes, to="public"))[1]
+    assert "has not gone to" in (await browser.send("/folders", do="follow", path=notes, to="public"))[1]
+    _, page = await browser.send("/folders", do="follow", path=notes, to="public", widen="yes")
+    assert "1 file came in" in page
+    keep = partial(browser.send, "/bookmarks", do="keep", url="https://example.org/", offline="on")
+    await keep(to="private")
+    assert 'name="widen"' in (await keep(to="public"))[1]
+    assert (await keep(to="public", widen="yes"))[0] == 200
