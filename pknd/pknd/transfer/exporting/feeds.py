@@ -58,6 +58,7 @@ class FeedExport:
             earlier = None
             if await self._store.read(lambda db: feed_holds_more(db, path)):
                 earlier = shown(await asyncio.to_thread(set_aside, path))
+            await self._writer.note_saved(text, request.choice)
             # The feed comes last, so that it never names what is not there yet.
             await asyncio.to_thread(_replace, path, text)
         except OSError as error:
@@ -76,7 +77,7 @@ class FeedExport:
             return True
         part = path.with_name(f".{path.name}.part")
         try:
-            content = await self._writer.items.payload(item.id, timeout_s=_FETCH_SECONDS)
+            content = await self._writer.items.payload(item.id, timeout_s=_FETCH_SECONDS, saves=True)
             async with aclosing(content.chunks) as chunks:
                 with part.open("wb") as file:
                     async for chunk in chunks:

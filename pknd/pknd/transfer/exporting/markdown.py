@@ -12,7 +12,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.hidden import inserted
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
@@ -23,12 +23,12 @@ from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.hidden import insertions_of, own_text
 from pknd.library.items.content_reader import ContentReader
 from pknd.network.contents.content import read_whole
-from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import Held, get_row, versions
 from pknd.storage.store.sources.web_pages import page_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
@@ -139,6 +139,7 @@ class MarkdownExport:
             raise LookupError("it is not an item")
         data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
         targets = layout.targets(one, item)
+        targets = [target for target in targets if _may_name(db, held, data, target.item)]
         text, others = with_relative_links(
             own_text(db, self._env.store.files, held, data.decode("utf-8", "replace"), view.me),
             one.path,
@@ -159,6 +160,14 @@ class MarkdownExport:
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")
+
+
+def _may_name(db: sqlite3.Connection, held: Held, text: bytes, target: Cid) -> bool:
+    """Tell whether a link may become a path. That would give away the title of an item for fewer people."""
+    if cid_text(target).encode() not in text:
+        return True
+    readers = held.record.audience or PUBLIC
+    return not any(widens(one.record.audience or PUBLIC, readers) for one in versions(db, target))
 
 
 def _fields(held: Held, item: Item, view: PeopleView) -> NotedFields:

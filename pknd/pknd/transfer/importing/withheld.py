@@ -29,7 +29,8 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
         path = shown(one.file.path)
         if refuses and wanted == survey.asked and widens(wanted, now, people):
             check_widening(people, path, now, wanted, confirmed=False)
-        text = f"it is for {readers_in_words(people, now)}, and has not gone to {readers_in_words(people, wanted)}"
+        has, lacks = readers_in_words(people, now), readers_in_words(people, wanted)
+        text = f"it is for {has}, and has not gone to {lacks}"
         step = _import_for(path, wanted, people) if survey.keeps else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
     return notes
