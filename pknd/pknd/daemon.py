@@ -383,6 +383,7 @@ class Daemon:
         self.report = report = StatusReport(
             env, config, people, identity, self.recovery, sync, network, self.directory, self.clocks, backups
         )
+        report.add_check(pages.old_versions.alerts, slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(self.review.alerts)
         report.add_check(sync.shares.alerts)

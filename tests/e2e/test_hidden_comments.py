@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.e2e.test_older_homes import anna_and_bruno
 
 OFFER = (
     "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"
@@ -53,3 +55,16 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
         assert anna.files_with(b"qqsaid") == []
         anna.pkn("retract", offer, "--yes")
         assert anna.files_with(b"qqless") == []
+
+
+def test_doctor_names_comments_that_an_earlier_program_shared(tmp_path: Path) -> None:
+    anna, bruno = anna_and_bruno(tmp_path, 20)
+    with running(anna, bruno):
+        bruno.connect(anna)
+        [item] = re.findall(r"history\s+(\w+)\s+--drop-old", anna.run("doctor").stdout)
+        before = anna.pkn("show", item)
+        assert bruno.pkn("show", item)["hidden_comments"] == before["hidden_comments"] != []
+        assert anna.pkn("history", item, "--drop-old")["versions"] == before["versions"]
+        wait_for("the erasure", lambda: not bruno.files_with(before["hidden_comments"][0].encode()))
+        assert anna.pkn("show", item)["text"] == before["text"]
+        assert "--drop-old" not in anna.run("doctor").stdout

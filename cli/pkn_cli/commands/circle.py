@@ -11,6 +11,7 @@ from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
@@ -101,6 +102,8 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool) -> None:
     They read what is published from now on. With --past they also read what is in the circle already.
     """
     _act(app, name, "add", CircleRequest(people, past))
+    if past and not app.json:
+        app.note(old_versions_note(app))
 
 
 @command("remove", prints="the circle's name and its people.", examples=["pkn circle remove garden bruno"])

@@ -65,7 +65,7 @@ def edit(
 
     The title stays, unless you give --title or the new text states another one. The file name and the readers
     always stay. The source file of an imported item does not change: importing it after a change replaces
-    your edit.
+    your edit. Old versions stay readable until you drop them with pkn history --drop-old.
     """
     if tags and no_tags:
         raise click.UsageError("--tag and --no-tags cannot be used together", click.get_current_context())

@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli import options
+from pkn_cli.asking import confirm
 from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.output.amounts import moment, size
+from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.items import title_of
+from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, version_ref
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import can_ask
 from pkn_cli.reading import read
 from pkn_protocol.control.items import History
+from pkn_protocol.control.pages import Dropped
 from pkn_protocol.control.references import VERSION_MARK
 
+_DROP_SECONDS = 600.0
 _HIDDEN = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: not by its author",
@@ -25,10 +31,12 @@ _HIDDEN = {
 @command(
     "history",
     prints="a table of versions, newest first: reference, number, time, author, title, size and state.",
-    examples=["pkn history h2kq7xmv3a"],
+    examples=["pkn history h2kq7xmv3a", "pkn history h2kq7xmv3a --drop-old"],
 )
 @click.argument("item")
-def history(app: App, item: str) -> None:
+@click.option("--drop-old", is_flag=True, help="Delete your old versions, here and for all readers.")
+@options.yes("Do not ask before dropping.")
+def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
     """List the versions of an item.
 
     ITEM@3 means version 3 in pkn show, get, diff and edit. So does its reference in the first column. The
@@ -36,7 +44,13 @@ def history(app: App, item: str) -> None:
 
     An item has two current versions after two people wrote at the same time; pkn merge combines them.
     Versions of a page by people outside your horizon of trust are hidden: trust the author to see them.
+
+    All readers of an item can read its old versions, until you drop them. That cannot be undone. The current
+    text, links, comments and other people's versions stay.
     """
+    if drop_old:
+        _drop_old(app, item, ask=not yes and can_ask())
+        return
     reply = app.client.get(path_of("items", item, "history"))
     if app.json:
         app.print_json(reply)
@@ -64,6 +78,22 @@ def history(app: App, item: str) -> None:
         app.note(
             f"{current} versions are current; to merge them: {app.typed(f'merge {item_ref(found.item)}')}"
         )
+
+
+def _drop_old(app: App, item: str, *, ask: bool) -> None:
+    path = path_of("items", item, "history")
+    if ask:
+        title = title_of(read(History, app.client.get(path)).versions[0].title)
+        confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
+    with StatusLine("dropping", enabled=not app.json):
+        reply = app.client.ask("DELETE", path, seconds=_DROP_SECONDS)
+    if app.json:
+        app.print_json(reply)
+        return
+    dropped = read(Dropped, reply)
+    app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
+    for warning in dropped.warnings:
+        app.note(f"pkn: {warning}")
 
 
 COMMAND = history

@@ -13,6 +13,7 @@ from pkn_cli.output.amounts import age, ago
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_name
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
@@ -61,6 +62,7 @@ def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, .
         app.print_json(reply)
     else:
         print_invitation(app, read(Invitation, reply))
+        app.note(old_versions_note(app))
 
 
 @command(

@@ -12,6 +12,7 @@ from pkn_cli.failures import AlreadyTold
 from pkn_cli.output.amounts import age, moment
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.reading import read
@@ -61,6 +62,7 @@ def _join(app: App, invitation: str, name: str | None) -> None:
         person = found.person
         print_person(person, key=False)
         app.note("you trust each other now: each can read what the other publishes to trusted people")
+        app.note(old_versions_note(app))
         app.note(f"to undo it: {app.typed(f'untrust {person_ref(person.id, person.petname)}')}")
     else:
         _print_problems(found)

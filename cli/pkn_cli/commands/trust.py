@@ -15,6 +15,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
+from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.terminal import can_ask, clip, prose_columns
 from pkn_cli.reading import read
@@ -59,6 +60,7 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
         app.note("they were blocked, and no longer are")
     if found.trust is not Trust.TRUSTED and not asking:
         app.note("they can read everything that you publish to trusted people, earlier items included")
+        app.note(old_versions_note(app))
     if found.trust is not Trust.TRUSTED and not now.granted:
         app.note("you get what they publish to trusted people once they trust you too")
     if before is not None and before.id != now.id and now.petname == before.petname:
@@ -90,6 +92,7 @@ def _ask(app: App, found: Person) -> None:
     # An older daemon has no such route.
     with suppress(Failure):
         _say_readable(read(Readable, app.client.get(path_of("readable"))))
+    click.echo(f"The {old_versions_note(app)}", err=True)
     confirm("Are these the six words that they read to you?", otherwise="nothing was changed")
 
 

@@ -53,3 +53,10 @@ def _readers(item: Published | Remark) -> str:
     if item.audience == "private" or item.readers is None:
         return harmless(item.audience)
     return f"to {harmless(item.audience)}: {count(item.readers, 'person', 'people')}"
+
+
+def old_versions_note(app: App) -> str:
+    """Word the warning for the moment when earlier items get a new reader."""
+    return (
+        f"old versions of edited items are readable too; to drop them: {app.typed('history ITEM --drop-old')}"
+    )

@@ -23,6 +23,7 @@ WORDS: Mapping[Step, str] = {
     Step.SHOW_HISTORY: "`pkn history {item}` lists the versions",
     Step.RESTORE_VERSION: "`pkn edit {item}@N` makes version N the current one",
     Step.MERGE_VERSIONS: "`pkn merge {item}` makes one version of them",
+    Step.DROP_VERSIONS: "`pkn history {item} --drop-old` deletes them for its readers",
     Step.CUT_ITEM: "`pkn cut {item}` makes a text of your own from it",
     Step.SHOW_ITEM: "`pkn show {item}` shows the item with its comments",
     Step.COMMENT: "`pkn comment {item}` comments on it",

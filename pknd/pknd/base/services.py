@@ -65,7 +65,7 @@ from pkn_protocol.control.items import (
     Tags,
 )
 from pkn_protocol.control.news import News, Seen, Watch, Watches, WatchMatch, WatchRequest
-from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
+from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
 from pkn_protocol.control.people import ConnectRequest, Peer, Peers, People, Person, Readable
 from pkn_protocol.control.query import QueryRequest, QueryResult
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
@@ -208,6 +208,8 @@ class PagesService(Protocol):
     """Texts by several people. `timeout_s` bounds the wait for texts that peers have."""
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged: ...
+
+    async def drop_old(self, ref: str) -> Dropped: ...
 
     async def cut(self, ref: str, request: CutRequest) -> Published: ...
 

@@ -58,3 +58,12 @@ class Changes:
     diff: str
     tags_added: tuple[str, ...] = ()
     tags_removed: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Dropped:
+    """The number of old versions that were deleted. `warnings` say what stays."""
+
+    item: str
+    versions: int
+    warnings: tuple[str, ...] = ()

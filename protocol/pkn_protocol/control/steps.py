@@ -20,6 +20,7 @@ class Step(StrEnum):
     SHOW_HISTORY = "show-history"  # see the versions of `item`
     RESTORE_VERSION = "restore-version"  # make an earlier version of `item` the current one
     MERGE_VERSIONS = "merge-versions"  # make one of the current versions of `item`
+    DROP_VERSIONS = "drop-versions"  # delete the own old versions of `item`
     CUT_ITEM = "cut-item"  # publish a part of `item` as one's own
     SHOW_ITEM = "show-item"  # see `item` with all remarks on it
     COMMENT = "comment"  # comment on `item`

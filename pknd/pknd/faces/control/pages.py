@@ -37,7 +37,11 @@ def routes(pages: PagesService, acts: Acts) -> list[web.RouteDef]:
         parameters.done()
         return reply(await pages.changes(reference(request, "item"), before, after, timeout_s=wait))
 
+    async def drop_old(request: web.Request) -> web.StreamResponse:
+        return reply(await pages.drop_old(reference(request, "item")))
+
     return [
+        web.delete("/v1/items/{item}/history", acts.whole(drop_old)),
         web.post("/v1/items/{item}/merge", acts.whole(merge)),
         web.post("/v1/items/{item}/cut", acts.whole(cut)),
         web.get("/v1/items/{item}/changes", changes),

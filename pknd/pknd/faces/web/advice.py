@@ -20,6 +20,8 @@ WAYS: Mapping[Step, Way] = {
     Step.LIST_OWN_ITEMS: Way("See what you wrote", "/search?by=me"),
     Step.SEARCH: Way("Search for it", "/search?q={words}"),
     Step.SHOW_HISTORY: Way("See its versions", "/items/{item}#versions"),
+    Step.DROP_VERSIONS: Way("Drop its old versions", "/items/{item}#drop"),
+    Step.MERGE_VERSIONS: Way("Join its versions", "/items/{item}/merge"),
     Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
     Step.RETRACT_ITEM: Way("Take the other one back", "/items/{item}"),
     Step.LIST_PEOPLE: Way("See the people around you", "/people"),

@@ -23,6 +23,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}/changes", _changes),
         web.post("/items/{item}/restore", _restore),
+        web.post("/items/{item}/drop", _drop),
         web.get("/items/{item}/merge", _merge),
         web.post("/items/{item}/merge", _join),
         web.get("/items/{item}/cut", _open),
@@ -65,6 +66,14 @@ async def _restore(request: web.Request) -> web.StreamResponse:
     await face.form(request)
     published = await face.services.items.edit(ref, EditRequest(restore=True))
     return go_to(f"/items/{published.item}")
+
+
+async def _drop(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    if field(await face.form(request), "sure") != "yes":
+        raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
+    dropped = await face.services.pages.drop_old(request.match_info["item"])
+    return go_to(f"/items/{dropped.item}")
 
 
 async def _merge(request: web.Request) -> web.StreamResponse:

@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
+from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.lookup import Held, get, versions, with_prefix
 from pknd.storage.store.records.remarks import current_remark
 
@@ -161,10 +162,11 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find the current version of the one item in a range of ids whose first version is not held."""
+    """Find the current version of the one item in a range of ids whose first version is not held, or that
+    had a version there which was dropped."""
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
-    ).fetchall()
+    ).fetchall() or [(item,) for item in items_of_dropped(db, low, high)]
     return current_version(db, Cid(items[0][0])) if len(items) == 1 else None
 
 
@@ -173,7 +175,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
     if first is None:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            "its first version is not on this machine",
+            "its first version was dropped, or is not on this machine",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.id)}),
         )
     return first

@@ -79,10 +79,15 @@ def _likeness(one: Path, other: Path) -> tuple[bool, int]:
     return one.name == other.name, alike
 
 
+def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
+    """Find the file whose next change becomes a version of an item."""
+    # A file that was renamed has left its earlier names.
+    return next((one for one in paths_of(db, {item})[item] if os.path.lexists(one)), None)
+
+
 def note_on_edit(db: sqlite3.Connection, item: Cid, given: str | None) -> tuple[str, ...]:
     """Tell the user that the file of an edited item may replace the edit; `given` is the file of the edit."""
-    # A file that was renamed has left its earlier names.
-    path = next((one for one in paths_of(db, {item})[item] if one.exists()), None)
+    path = file_of(db, item)
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
     return (f"importing {shown(path)} again replaces this edit if the file has changed",)

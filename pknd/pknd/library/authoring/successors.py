@@ -16,8 +16,9 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
-from pknd.library.authoring.references import find_item
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.library.authoring.references import find_item, split_version, version_numbers
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.owners import owner_of
 
 
 @value_class
@@ -27,6 +28,7 @@ class Continued:
     held: Held
     item: Item
     replaces: tuple[Cid, ...]
+    kind: ItemKind
 
 
 def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: AuthorId) -> Continued:
@@ -39,6 +41,11 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
     item = check_may_continue(db, held, me)
     found = versions(db, held.record.item_id)
     heads = [one.record.id for one in found if one.head]
+    if not (held.head or request.restore or request.base or split_version(ref)[1]):
+        # The reference that an earlier edit printed must not bring back the text of then.
+        held = next((one for one in found if one.head), held)
+        item = check_may_continue(db, held, me)
+    kind = kind_after(db, held)
     if request.base is not None:
         base = next((one for one in found if cid_text(one.record.id) == request.base), None)
         if base is None or not isinstance(base.record.body, Item):
@@ -54,9 +61,21 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         )
     elif held.head and not request.restore:
         heads = [held.record.id]
-    if request.kind not in (None, held.record.kind) and not _is_own(db, held, me):
+    if request.kind not in (None, kind) and not _is_own(db, held, me):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
-    return Continued(held, item, replaced_by(found, heads or [held.record.id]))
+    return Continued(
+        held, item, replaced_by(found, heads or [held.record.id]), ItemKind(request.kind or kind)
+    )
+
+
+def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
+    """Choose the kind of a version made from `held`. The owner's last version says whether it is a page."""
+    item = held.record.item_id
+    owner, found = owner_of(db, item), versions(db, item)
+    numbers = version_numbers(found, item)
+    by_owner = (one.record for one in found if one.record.author == owner)
+    last = max(by_owner, key=lambda record: numbers[record.id], default=held.record)
+    return ItemKind(last.kind if ItemKind.PAGE in (last.kind, held.record.kind) else held.record.kind)
 
 
 def _says_the_same(found: Sequence[Held], item: Item) -> bool:
@@ -75,12 +94,13 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
     if not isinstance(record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {record.kind} cannot be edited", "name an item")
     is_open = record.audience is None or name_in(record.audience) is not None
-    if _is_own(db, held, me) or (record.kind == ItemKind.PAGE and is_open):
+    kind = kind_after(db, held)
+    if _is_own(db, held, me) or (kind == ItemKind.PAGE and is_open):
         return record.body
     reason = (
         "this page is not yours, and it is sealed: you cannot know who else reads it"
-        if record.kind == ItemKind.PAGE
-        else f"this {record.kind} is not yours; of others' items only public pages can be continued"
+        if kind == ItemKind.PAGE
+        else f"this {kind} is not yours; of others' items only public pages can be continued"
     )
     raise DomainError(
         ErrorCode.NOT_YOURS, reason, NextStep(Step.CUT_ITEM, {"item": cid_text(record.item_id)})
@@ -88,8 +108,8 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
 
 
 def _is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Whether the user wrote an item's first version; where that is missing, the version at hand."""
-    return (get(db, held.record.item_id) or held).record.author == me
+    """Whether the user owns an item; where that is not known, wrote the version at hand."""
+    return (owner_of(db, held.record.item_id) or held.record.author) == me
 
 
 def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
@@ -108,8 +128,10 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     first = ancestry.newest(bases)
     before = ancestry.upto(first)
     older = [one.record for one in held if one.record.id in before]
-    by_author = {record.author: record.id for record in reversed(older)}
-    ordered = dict.fromkeys((*first, *by_author.values(), *(record.id for record in older)))
+    # By what each author replaced, since clocks may be wrong.
+    outdated = {(record.author, cid) for record in older for cid in record.replaces}
+    last = [record.id for record in older if (record.author, record.id) not in outdated]
+    ordered = dict.fromkeys((*first, *last, *(record.id for record in older)))
     return tuple(ordered)[:REPLACES]
 
 

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
-from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
+from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
@@ -30,6 +30,7 @@ from pknd.library.authoring.references import find_item, find_version, version_b
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.items.history import version_of
+from pknd.library.items.old_versions import OldVersions
 from pknd.library.items.service import Items
 from pknd.library.items.texts import MissingText, VersionTexts, known_text
 from pknd.social.trust.audiences import find_audience
@@ -57,6 +58,10 @@ class Pages:
         self._items = items
         self._people = people
         self._config = config
+        self.old_versions = OldVersions(env, publisher, items)
+
+    async def drop_old(self, ref: str) -> Dropped:
+        return await self.old_versions.drop(ref)
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item; while there are conflicts nothing is written."""

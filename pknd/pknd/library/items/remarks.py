@@ -16,6 +16,7 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pknd.library.authoring.hidden import as_written
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
@@ -54,12 +55,13 @@ def comments_of(
         names |= dict.fromkeys((held.record.id, *held.record.replaces), name)
     written = times_of(db, [name for (_, name), record in newest.items() if record.id != name])
     called = {record.author: _writer_of(db, view, record) for record in newest.values()}
+    dropped = dropped_versions(db, comments[0].record.item_id) if comments else set()
     shown = []
     for (author, name), record in newest.items():
         if not isinstance(record.body, model.Comment):
             continue
         about = record.body.about
-        is_reply = about not in versions and about != record.item
+        is_reply = about not in versions and about not in dropped and about != record.item
         voucher = view.introducers.get(author)
         comment = Comment(
             cid_text(name),

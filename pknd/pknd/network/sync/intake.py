@@ -22,6 +22,7 @@ from pkn_protocol.records.codec import (
     decode_record,
     signatures_of,
 )
+from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.recovery import BLOCKED
@@ -35,6 +36,7 @@ from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import Status, scope_of
 from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.refusals import DROPPED
 from pknd.storage.store.records.relayed import opened
 from pknd.storage.store.records.sums import held_of
 from pknd.storage.store.rows import select_in
@@ -145,8 +147,8 @@ class Intake:
                 elif outcome.status is Status.KNOWN:
                     taken.known.append(one.record.id)
                 elif outcome.status is Status.RETRACTED and outcome.by is not None:
-                    if one.cited.kind in SAID_KINDS:
-                        # Released programs keep a remark that was retracted, and would offer it again.
+                    if one.cited.kind in (*SAID_KINDS, HIDDEN) or outcome.reason == DROPPED:
+                        # Released programs keep these, and would offer them again.
                         taken.refuse(one.record.id, "taken back")
                     else:
                         taken.retracted += 1

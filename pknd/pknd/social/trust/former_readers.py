@@ -19,7 +19,7 @@ from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import author_of
 
-DELETING_KINDS = ("retraction",)
+DELETING_KINDS = ("retraction", "drop")
 """Kinds of records that former readers still get. They name ids, and have no text."""
 
 

@@ -11,6 +11,7 @@ import sqlite3
 from collections.abc import Collection
 
 from pkn_protocol.reconciliation.sums import record_period
+from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import (
     ABOUT_KINDS,
@@ -31,8 +32,10 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
 from pknd.storage.store.records.remarks import add_remark
@@ -185,6 +188,9 @@ def _apply(
         return Outcome(Status.ADDED, rowid, removed=removal.records)
     elif isinstance(body, Item):
         _add_item(db, record, body, place, near, text)
+    elif record.kind == DROP:
+        apply_drop(db, record)
+        take_waiting(db, record.item_id, now=place.now, near=near)
     elif record.kind == RELAYED:
         _take_relayed(db, record, place, near)
     elif record.kind in ABOUT_KINDS:
@@ -198,11 +204,7 @@ def _apply(
 
 def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: Collection[AuthorId]) -> None:
     """Take in the remark that a record passes on, if its author wrote the item."""
-    item = db.execute(
-        f"SELECT 1 FROM record WHERE id = ? AND author = ? AND kind IN ({ITEM_KIND_LIST})",  # noqa: S608
-        (record.item, record.author),
-    ).fetchone()
-    relayed = None if item is None else opened(record.block)
+    relayed = opened(record.block) if owner_of(db, record.item_id) == record.author else None
     if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
         _take_inner(db, relayed.remark, place, near)
 

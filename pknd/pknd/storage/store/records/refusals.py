@@ -11,10 +11,12 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retract
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.sync.wants import BELOW_FLOOR
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.drops import drop_against
 from pknd.storage.store.records.floors import Floor, floor_of
 from pknd.storage.store.records.removed_devices import is_complete, is_listed, removed_at
 from pknd.storage.store.records.retract import owner_has_come, remark_retraction, retraction_against
 
+DROPPED = "dropped"
 DEVICE_REMOVED = "its device was removed"
 
 
@@ -116,7 +118,8 @@ def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | Non
         return None
     by = retraction_against(db, record.item_id, record.author) or remark_retraction(db, record)
     if by is None:
-        return None
+        drop = drop_against(db, record)
+        return None if drop is None else Outcome(Status.RETRACTED, reason=DROPPED, by=drop)
     if record.id == record.item_id:
         # Only now is it known that the retraction came from the item's owner.
         owner_has_come(db, record.item_id, record.author)

@@ -17,6 +17,7 @@ from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, current, decoded, get
+from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import remark_retraction, retraction_against
 from pknd.storage.store.social.people import device_block
@@ -69,22 +70,25 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
     """Remarks by trusted people on own sealed items that were written for `me` and are not passed on yet."""
     # From the few remarks to their items: own items may be many. SQLite keeps the order of a CROSS JOIN.
     rows = db.execute(
-        "SELECT remark.block, item.id, item.audience FROM record AS remark"  # noqa: S608
-        " CROSS JOIN record AS item ON item.id = remark.item"
+        "SELECT remark.block, item.item, item.audience FROM record AS remark"  # noqa: S608
+        # The own record that has dropped a first version stands in for it.
+        " CROSS JOIN record AS item ON item.id = coalesce("
+        f"(SELECT record.id FROM {DROPS} AND old = remark.item AND record.author = :me), remark.item)"
         f" WHERE remark.kind IN ({_REMARKS})"
         " AND remark.author IN (SELECT author FROM person WHERE trust = 'trusted')"
         " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
-        f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}) AND item.audience IS NOT NULL"
+        f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}, 'drop') AND item.item = remark.item"
+        " AND item.audience IS NOT NULL"
         # Members of a named circle write into it themselves.
         " AND NOT instr(item.audience, '/')"
         " AND NOT EXISTS (SELECT 1 FROM record AS passed"
         "  WHERE passed.inner = remark.rowid AND passed.kind = :relayed AND passed.author = :me)"
         # Retractions that were passed on stand for the remarks that are gone.
-        " AND :most_passed > (SELECT count(*) FROM record AS earlier WHERE earlier.item = item.id"
+        " AND :most_passed > (SELECT count(*) FROM record AS earlier WHERE earlier.item = item.item"
         f"  AND earlier.author = remark.author AND earlier.kind IN ({_REMARKS})"
         "   AND (earlier.time, earlier.id) < (remark.time, remark.id))"
         "  + (SELECT count(*) FROM record AS passed JOIN record AS said ON said.rowid = passed.inner"
-        "   WHERE passed.item = item.id AND passed.kind = :relayed AND said.kind = 'retraction'"
+        "   WHERE passed.item = item.item AND passed.kind = :relayed AND said.kind = 'retraction'"
         "   AND said.author = remark.author)"
         " ORDER BY remark.time, remark.id LIMIT :most",
         {

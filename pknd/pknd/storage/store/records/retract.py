@@ -5,13 +5,15 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.hidden import hidden_of_rows
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, OWNER
+from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.remarks import remarks_named
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.settings import get_setting
@@ -28,6 +30,8 @@ def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> C
 
 def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
     """The retraction by which a remark's author took it back, by its own id or that of an earlier version."""
+    if record.kind == HIDDEN and (about := about_of(record)) is not None:
+        return retraction_of(db, about) or retraction_against(db, about, record.author)
     if record.kind not in SAID_KINDS:
         return None
     ids = (record.id, *record.replaces)
@@ -53,18 +57,17 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     """Delete what a retraction names: by the item's owner all versions and all that is about the item, by
     anybody else only what is their own. Of a remark, all versions by the author of the retraction. Remembered
     for good."""
-    first = db.execute(
-        f"SELECT author FROM record WHERE id = ? AND kind IN ({ITEM_KIND_LIST})",  # noqa: S608
-        (item,),
-    ).fetchone()
-    owner = first is not None and first[0] == retraction.author
+    owner = proven_owner(db, item) == retraction.author
     db.execute(
         "INSERT INTO retracted (item, author, retraction, owner) VALUES (?, ?, ?, ?)"
         " ON CONFLICT (item, author) DO UPDATE SET owner = max(owner, excluded.owner)",
         (item, retraction.author, retraction.id, owner),
     )
     if get_setting(db, OWNER) == retraction.author:
-        _note_erased(db, retraction, item)
+        rows = db.execute(
+            "SELECT rowid FROM record WHERE item = ? AND kind <> 'retraction'", (item,)
+        ).fetchall()
+        note_erased(db, retraction, [row[0] for row in rows + remarks_named(db, item, retraction.author)])
     return _delete(db, item, retraction.author, retraction.id, owner=owner)
 
 
@@ -83,16 +86,15 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
         db.execute("UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other, retraction.id))
 
 
-def _note_erased(db: sqlite3.Connection, retraction: Record, item: Cid) -> None:
+def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> None:
     """Remember the own records that a device takes back of itself, with the sealed ones around them.
 
     If a thief did it, the removal of the device has to list them, or nobody could bring them back.
     """
-    rows = db.execute("SELECT rowid FROM record WHERE item = ? AND kind <> 'retraction'", (item,)).fetchall()
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
         " FROM record WHERE (rowid = ?2 OR inner = ?2) AND instr(block, ?3)",
-        [(retraction.id, row[0], retraction.by) for row in rows + remarks_named(db, item, retraction.author)],
+        [(retraction.id, row, retraction.by) for row in rows],
     )
 
 

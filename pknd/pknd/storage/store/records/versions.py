@@ -2,10 +2,10 @@
 
 Both are functions of the records held and of the authors near the reader, whatever the order of arrival:
 
-- A version is shown if it is understood and was written by the author of the first version, or, on a page,
-  by somebody near. While the first version is not held, nobody can be called a stranger to the item.
-- A shown version is a head unless another shown version replaces it that is by the same author or, on a
-  page, by somebody near.
+- A version is shown if it is understood and was written by the item's owner or, once the owner has made it a
+  page, by somebody near. While the owner is not known, nobody can be called a stranger to the item.
+- A shown version is a head unless another shown version replaces it that is by the same author, or by
+  somebody near who is the owner or continues a page.
 
 Within a named circle all writers count as near. Only heads are documents of the search index.
 """
@@ -22,6 +22,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, get_row
+from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.sources.web_pages import reindex_pages
 
 PUBLIC_SCOPE = b""
@@ -61,8 +62,9 @@ def refresh_item(
         )
     ]
     trusted = _near_of(db, versions, near)
-    shown = {v.rowid: v for v in _shown(versions, item, trusted)}
-    heads = shown.keys() - _replaced(db, shown, trusted)
+    owner = owner_of(db, item)
+    shown = {v.rowid: v for v in _shown(versions, owner, trusted)}
+    heads = shown.keys() - _replaced(db, shown, owner, trusted)
     for version in versions:
         is_head, is_shown = version.rowid in heads, version.rowid in shown
         if (is_head, is_shown) != (bool(version.head), bool(version.shown)):
@@ -71,6 +73,11 @@ def refresh_item(
             )
         if is_head != bool(version.head):
             _index(db, version, is_head, texts.get(version.rowid))
+
+
+def head_times(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, int]]:
+    """List the current versions of an item, each with its time."""
+    return db.execute("SELECT id, time FROM record WHERE item = ? AND +head", (item,)).fetchall()
 
 
 def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
@@ -87,7 +94,8 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
         item
         for author in wanted ^ held
         for (item,) in db.execute(
-            "SELECT DISTINCT item FROM record WHERE kind = 'page' AND author = ? AND item <> id", (author,)
+            "SELECT DISTINCT item FROM record WHERE kind IN ('page', 'drop') AND author = ? AND item <> id",
+            (author,),
         )
     }
     for item in sorted(pages):
@@ -105,32 +113,43 @@ def _near_of(
     return frozenset(a for a in authors if a in near or db.execute(stored, (a,)).fetchone() is not None)
 
 
-def _shown(versions: list[_Version], item: Cid, near: frozenset[bytes]) -> Iterable[_Version]:
-    first = next((version for version in versions if version.cid == item), None)
+def _shown(versions: list[_Version], owner: bytes | None, near: frozenset[bytes]) -> Iterable[_Version]:
+    pages = {one.audience: one for one in versions if one.author == owner and one.kind == _PAGE}.values()
     for version in versions:
-        if version.understood and (first is None or _may_follow(first, version, near)):
+        if version.understood and (
+            owner in (None, version.author) or any(_may_follow(page, version, near) for page in pages)
+        ):
             yield version
 
 
-def _replaced(db: sqlite3.Connection, shown: dict[int, _Version], near: frozenset[bytes]) -> set[int]:
+def _replaced(
+    db: sqlite3.Connection, shown: dict[int, _Version], owner: bytes | None, near: frozenset[bytes]
+) -> set[int]:
     if len(shown) < 2:
         return set()
     rows = {version.cid: version for version in shown.values()}
     found = set()
     for later in shown.values():
         for (old,) in db.execute("SELECT old FROM replaced WHERE record = ?", (later.rowid,)):
-            earlier = rows.get(old)
-            if earlier is not None and _may_follow(earlier, later, near):
+            if (earlier := rows.get(old)) is None:
+                continue
+            if _may_follow(earlier, later, near) or (
+                later.author == owner and _is_near(earlier, later, near)
+            ):
                 found.add(earlier.rowid)
     return found
 
 
 def _may_follow(earlier: _Version, later: _Version, near: frozenset[bytes]) -> bool:
     """Whether a version counts as a later one: by the same author, or on a page by somebody near."""
-    if later.author == earlier.author:
-        return True
+    return later.author == earlier.author or (
+        later.kind == earlier.kind == _PAGE and _is_near(earlier, later, near)
+    )
+
+
+def _is_near(earlier: _Version, later: _Version, near: frozenset[bytes]) -> bool:
     in_circle = later.audience == earlier.audience and name_in(later.audience or "") is not None
-    return later.kind == earlier.kind == _PAGE and (later.author in near or in_circle)
+    return in_circle or later.author in near
 
 
 def _index(db: sqlite3.Connection, version: _Version, is_head: bool, text: Sketch | None) -> None:
