@@ -114,3 +114,17 @@ async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_tru
         await a.people.block("Bruno")
         assert held(anna, keys.author).keys() == {"device", "profile"}
         assert rows(anna, "SELECT 1 FROM retracted") == set()
+
+
+async def test_a_former_friends_flood_displaces_none_of_his_earlier_work(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
+    early = bruno.note("Early", time=NOW - 1)
+    flood = [bruno.note("Flood", extra={"padding": os.urandom(12_000)}).block for _ in range(200)]
+    async with anna.running() as a:
+        await anna.config.set("max_disk", "20MiB")
+        await a.people.trust(did_key(bruno.author), petname="Bruno")
+        await a.sync.take_packed([bruno.device_record().block, early.block], bruno.author)
+        await a.people.untrust("Bruno")
+        await a.sync.take_packed(flood, bruno.author)
+        assert held(anna, bruno.author)["note"] <= 2 * 2**20
+        assert rows(anna, "SELECT 1 FROM record WHERE id = ?", early.id)

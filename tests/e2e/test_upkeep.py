@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
@@ -105,3 +106,16 @@ async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(tmp_path: Pa
         await keep_up(anna, 366)
         await a.sync.take_packed(notes[:1], bruno.author)
         assert rows(anna, "SELECT count(*) FROM document") == {(len(notes),)}
+
+
+async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as a:
+        for audience in ("private", "trusted", "public"):
+            await note(anna, audience, audience)
+        await a.invitations.invite(InviteRequest())
+        for days, states in ((31, ["expired", "open"]), (366, ["open"])):
+            anna.offset = days * DAY
+            await a.invitations.invite(InviteRequest())
+            assert [one.state for one in (await a.invitations.invitations()).invitations] == states
+    await expect_nothing_lost(anna)

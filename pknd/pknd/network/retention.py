@@ -40,7 +40,6 @@ _BATCH = 500
 _MOST_BATCHES = 1000
 _FULL_SHARE = 0.9
 """From this share of the ceiling on nothing is fetched unasked."""
-_PAGES_AT_ONCE = 4096
 
 
 class Retention:
@@ -78,7 +77,7 @@ class Retention:
         gone = await self._forget_strangers(marks)
         freed = await self._make_room(0)
         # Blocking frees pages too.
-        await self._env.store.write(lambda db: give_pages_back(db, _PAGES_AT_ONCE))
+        await self._env.store.write(give_pages_back)
         if expired or gone or freed:
             log.event("store.made_room", expired=expired, strangers=gone, bytes=freed)
 

@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, raw_cid
-from pkn_protocol.records.model import Payload, Record
+from pkn_protocol.records.model import DeviceRetraction, Payload, Record
 from pkn_protocol.trust.quotas import Quota
 from pknd.base.errors import DomainError
 from pknd.network.retention import Retention
@@ -206,3 +207,18 @@ async def test_who_is_trusted_now_is_wanted_whole_again(kept: Kept) -> None:
     assert await kept.env.store.read(lambda db: floor_of(db, person.author)) is None
     await kept.take(person, old)
     assert await kept.holds(old)
+
+
+async def test_a_forgotten_strangers_retraction_and_removal_still_count(kept: Kept) -> None:
+    sorry, robbed = Person("Sorry"), Person("Robbed")
+    note = await kept.note(sorry, "Regretted")
+    await kept.take(sorry, sorry.retraction(note.id))
+    body = DeviceRetraction(DeviceId(robbed.device.public))
+    await kept.take(
+        robbed, sign_record(author=robbed.author, key=robbed.key, time=NOW, kind="retraction", body=body)
+    )
+    for days in (31, 366):
+        kept.now = NOW + days * DAY
+        await kept.retention.maintain()
+    assert not await kept.holds(await kept.take(sorry, note))
+    assert not await kept.holds(await kept.note(robbed, "Forged"))

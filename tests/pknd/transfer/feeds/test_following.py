@@ -25,8 +25,8 @@ from pkn_protocol.control.remarks import ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.storage.store.records.removal import remove_expired
 from tests.e2e.inside import Inside, until_so
+from tests.e2e.test_upkeep import keep_up
 from tests.pknd.formats.http_client.site import Site, redirect, serving, told
 from tests.pknd.library.authoring.test_pages import friends, seen
 from tests.pknd.library.authoring.test_web_pages import finds
@@ -139,15 +139,17 @@ async def test_entries_expire_unless_somebody_wants_them(tmp_path: Path, site: S
             return (await daemon.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires
 
         await until_so("the entry to stay", expires, None)
+        await keep_up(ann, 31)
+        assert (await entries_of(daemon)).keys() == before.keys()
         ann.offset = 80 * DAY_MS
         # The feed has dropped the second one, and still lists the third.
         site.answers["/rss"] = served(entry(3), entry(4), mark="2")
         await refreshed(daemon)
-        ann.offset = 91 * DAY_MS
-        await ann.env.store.write(lambda db: remove_expired(db, now=ann.now(), limit=100))
+        await keep_up(ann, 91)
         after = await entries_of(daemon)
         assert after.keys() == {"Entry 1", "Entry 3", "Entry 4"}
         assert after["Entry 1"].item == before["Entry 1"].item
+        await keep_up(ann, 366)
         shown = await daemon.items.show(after["Entry 1"].item, fetch=False, timeout_s=1)
         assert shown.text is not None and "albatross" in shown.text
 

@@ -7,6 +7,7 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.retention import give_pages_back
 
 MARK_BYTES = 100
 """Size of a row that says that something was retracted."""
@@ -21,7 +22,9 @@ _DEVICES = (
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's records; how many went."""
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
-    return remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+    gone = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+    give_pages_back(db)
+    return gone
 
 
 def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:

@@ -12,6 +12,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.removal import drop_payload
 
+_PAGES_AT_ONCE = 4096
 BEYOND_HORIZON = 4
 """The distance that strangers count as: farther than anybody within the horizon."""
 
@@ -90,7 +91,8 @@ def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[Aut
     rows = db.execute(
         "WITH theirs AS (SELECT item FROM record WHERE author = ?)"
         " SELECT author FROM record WHERE item IN theirs"
-        " UNION SELECT author FROM link JOIN record ON record.rowid = link.record WHERE target IN theirs",
+        " UNION SELECT author FROM link JOIN record ON record.rowid = link.record"
+        " WHERE target IN (SELECT item FROM theirs UNION SELECT substr(item, 5, 8) FROM theirs)",
         (author,),
     ).fetchall()
     return any(other in known for (other,) in rows)
@@ -147,6 +149,6 @@ def lift_floors(db: sqlite3.Connection, quota: Callable[[AuthorId], Quota | None
     return bool(lifted)
 
 
-def give_pages_back(db: sqlite3.Connection, most: int) -> None:
+def give_pages_back(db: sqlite3.Connection, most: int = _PAGES_AT_ONCE) -> None:
     """Shorten the database file by at most so many free pages."""
     db.execute(f"PRAGMA incremental_vacuum({int(most)})").fetchall()
