@@ -34,7 +34,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
     text = item.excerpt if item.text is None and not item.has_page else item.text
     if text:
         markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
-        for number, line in enumerate(text_lines(text, markdown=markdown, title=title)):
+        for number, line in enumerate(text_lines(text, markdown=markdown, title=title, targets=item.targets)):
             if number == 0:
                 yield ""
             yield line

@@ -7,7 +7,7 @@ they were typed.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 
 from markdown_it import MarkdownIt
@@ -20,6 +20,7 @@ from rich.text import Text
 
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.inline import QUIET, formula, inline_text
+from pkn_cli.output.links import name_targets
 from pkn_cli.output.terminal import coloured
 from pkn_cli.output.wrapping import line_starts
 
@@ -38,18 +39,23 @@ _PLAIN = frozenset(
 _TASK = re.compile(r"\[([ xX])\] ")
 
 
-def rendered(text: str, columns: int, *, title: str = "") -> Iterator[str] | None:
+def rendered(
+    text: str, columns: int, *, title: str = "", targets: Mapping[str, str] | None = None
+) -> Iterator[str] | None:
     """Lay out a text in lines of at most `columns`; only code and long words may be wider.
 
-    A first heading that repeats the `title` is left out.
+    A first heading that repeats the `title` is left out. `targets` has the id of each link's item.
 
     Returns None for a text without Markdown, and for one that is nested too deep or has too many cells.
     """
     tokens = _parser().parse(harmless(text, lines=True))
-    if any(token.level >= _MOST_NESTING - 1 for token in tokens) or not any(map(_is_markup, tokens)):
+    if any(token.level >= _MOST_NESTING - 1 for token in tokens) or not (
+        tokens and (targets or any(map(_is_markup, tokens)))
+    ):
         return None
     if sum(token.type == "td_open" for token in tokens) > _MOST_CELLS:
         return None
+    name_targets(tokens, targets or {})
     nodes = SyntaxTreeNode(tokens).children
     if nodes[0].type == "heading" and inline_text(nodes[0], styled=True).plain == title:
         nodes = nodes[1:]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import columns
@@ -15,7 +15,9 @@ _FENCES = ("---", "+++")
 _FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
 
 
-def text_lines(text: str, *, markdown: bool, title: str = "", indent: int = 0) -> Iterable[str]:
+def text_lines(
+    text: str, *, markdown: bool, title: str = "", indent: int = 0, targets: Mapping[str, str] | None = None
+) -> Iterable[str]:
     """Lay out a text that is indented by `indent` columns. On a terminal it does not repeat its `title`."""
     room = columns()
     if room is None:
@@ -28,7 +30,7 @@ def text_lines(text: str, *, markdown: bool, title: str = "", indent: int = 0) -
     if markdown and len(text) <= _MOST_RENDERED:
         from pkn_cli.output.markdown import rendered
 
-        lines = rendered(text, room - indent, title=title)
+        lines = rendered(text, room - indent, title=title, targets=targets)
         if lines is not None:
             return lines
     return _as_typed(text, room - indent)

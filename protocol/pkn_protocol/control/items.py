@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
@@ -195,6 +195,7 @@ class ItemDetail:
     `id` is the version shown, `item` the first version's, `by` the device that signed, `heads` every
     current version (two when two people wrote at once), `related` are items here that are like it.
     `comments` is a flat list, oldest first; `tags_by` has tags of the user and of people within the horizon.
+    `targets` has the id of the item that each link means, by the link as the text has it.
     `cut_from` is the item that this one is a cutting of, where it is here.
     `lost_original` says what has become of the own file that the content is read from, if it is not what it
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
@@ -256,6 +257,7 @@ class ItemDetail:
     from_feed: bool = False
     enclosures: int = 0
     hidden_comments: tuple[str, ...] = ()
+    targets: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

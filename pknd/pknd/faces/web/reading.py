@@ -91,7 +91,7 @@ async def _rendered(face: Face, item: ItemDetail) -> Markup | None:
         page = await face.renderer.markdown(item.text, item.title)
     else:
         page = item.text if item.media_type == "text/html" else as_written(item.text)
-    links = Links(item.linked)
+    links = Links(item.linked, item.targets)
     return await asyncio.to_thread(lambda: cleaned(links.in_place(page), links.find))
 
 

@@ -186,9 +186,10 @@ async def _preview(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     page = await face.renderer.markdown(await asyncio.to_thread(without_comments, field(fields, "text")))
-    links = Links(())
+    links = Links((), {})
     if base := field(fields, "base"):
-        links = Links((await face.services.items.show(base, fetch=False, timeout_s=_FETCH_SECONDS)).linked)
+        item = await face.services.items.show(base, fetch=False, timeout_s=_FETCH_SECONDS)
+        links = Links(item.linked, item.targets)
 
     def find(href: str) -> str:
         # The script knows the files that were chosen and are no items yet.

@@ -28,6 +28,8 @@ _DEFINITION = re.compile(
     rf"^[ >]{{0,9}}\[(?!\^)[^\[\]\n]{{1,{_MOST_CHARS}}}+\]:[ \t]*+(?:<([^<>\n]+)>|(\S+))", re.MULTILINE
 )
 _WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MOST_CHARS}}}+)\](?:\]|\[)")
+# Code within a wiki link is a part of it.
+_WIKI_WITH_CODE = re.compile(r"\[\[[^\[\]`\n]++(?>`[^\[\]`\n]++`[^\[\]`\n]*+)++\]\]")
 _PKN = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
 _ELEMENT = re.compile(
     rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MOST_CHARS}}}+)>",
@@ -43,6 +45,9 @@ _TEMPLATE = re.compile(
     r"""|\{\{[<%]\s*(?:figure|img|image|video)\s[^<>%\n]{0,200}?\b(?:src|link)=["']?([^"'\s>%]{1,400})"""
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
 )
+
+_SITE_ROOT = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
+_FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
 _SIGNS = ("](", "[[", "]:", "pkn:", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
@@ -93,7 +98,11 @@ def links_of(body: str) -> tuple[str, ...]:
 def _links_of(body: str) -> tuple[str, ...]:
     if not _may_link(body):
         return ()
-    found = sorted((one.at, one.target) for one in _found(without_code(body)))
+    if "[[" in body:
+        body = _WIKI_WITH_CODE.sub(lambda link: link[0].replace("`", _MARK), body)
+    found = sorted(
+        (one.at, _destination(one.target).replace(_MARK, "`")) for one in _found(without_code(body))
+    )
     # What a template writes is told by the template.
     return tuple(dict.fromkeys(target for _, target in found if target and not target.startswith(_TEMPLATES)))
 
@@ -114,6 +123,27 @@ def found_links(body: str) -> list[FoundLink]:
         at = one.end
     seen = set(_MARKED.findall(without_code("".join([*parts, body[at:]]))))
     return [one for number, one in enumerate(found) if str(number) in seen]
+
+
+def with_plain_destinations(body: str) -> str:
+    """Rewrite the links that CommonMark does not read: templates, and paths with spaces."""
+    parts, at = [], 0
+    for link in found_links(body):
+        target = _destination(link.target)
+        is_bare = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"
+        if target != link.target or (is_bare and _FILE_WITH_SPACES.fullmatch(target)):
+            parts += [body[at : link.begin], target.replace(" ", "%20")]
+            at = link.end
+    return "".join([*parts, body[at:]])
+
+
+def _destination(target: str) -> str:
+    """Return the path that a template writes; any other target as it is."""
+    if not target.startswith(_TEMPLATES):
+        return target
+    target = _SITE_ROOT.sub("", target)
+    found = _TEMPLATE.match(target)
+    return target if found is None else found[found.lastindex or 1].strip() + target.rpartition("}")[2]
 
 
 def _may_link(body: str) -> bool:

@@ -11,7 +11,9 @@ import html
 import json
 import re
 import sys
+from collections import Counter
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Any, BinaryIO
 
 from latex2mathml.converter import convert
@@ -21,7 +23,7 @@ from markdown_it.rules_core import StateCore
 from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 from markdown_it.utils import EnvType, OptionsDict
-from mdit_py_plugins.anchors.index import anchors_plugin, slugify
+from mdit_py_plugins.admon import admon_plugin
 from mdit_py_plugins.deflist import deflist_plugin
 from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
@@ -32,11 +34,19 @@ from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
+from pknd.formats.capture.links import with_plain_destinations
+from pknd.formats.capture.marks import plain_inline
+from pknd.formats.html.anchors import anchor
 from pknd.formats.html.renderer import HEAD, as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
 
 _MOST_CODE_CHARS = 100_000
 _MOST_FORMULA_CHARS = 2_000
+_MOST_NESTING = 120
+"""Two for each level of a list. The parser drops all that follows a deeper place."""
+_HEADING_ID = re.compile(r"\{:? ?#([\w.:-]+)[^{}]*\}$")
+_BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
+_ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=)[^{}\n]{0,200}\}")
 _WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
@@ -46,12 +56,18 @@ _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 def markdown_html(text: str, title: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
-    tokens = _MARKDOWN.parse(text)
+    tokens = _MARKDOWN.parse(with_plain_destinations(text))
+    if any(token.level >= _MOST_NESTING - 1 for token in tokens):
+        return as_written(text)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
     if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
-        heading = tokens[at + 1].content
-        if " ".join(heading.split()).casefold() == " ".join(title.split()).casefold():
-            del tokens[at : at + 3]
+        heading = tokens[at + 1]
+        said = (heading.content, plain_inline(heading.content))
+        has_link = any(one.type in ("link_open", "wiki_link", "image") for one in heading.children or ())
+        if not has_link and title.casefold().split() in (one.casefold().split() for one in said):
+            # Links may name it.
+            place = f'<span id="{tokens[at].attrs["id"]}"></span>'
+            tokens[at : at + 3] = [Token("html_block", "", 0, content=place)]
     return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}))
 
 
@@ -90,12 +106,12 @@ def _fence(
 def _image(
     self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
 ) -> str:
-    """A picture in the web is not loaded: its owner would learn who reads the text."""
     token = tokens[number]
     source = html.escape(str(token.attrs.get("src", "")))
     shown = html.escape(self.renderInlineAsText(token.children or [], options, env))
-    if WEB.match(source):
-        return f'<a href="{source}">{shown or source}</a>'
+    words, bar, last = shown.rpartition("|")
+    if bar and (size := _WIKI_SIZE.fullmatch(last)):
+        return f'<img src="{source}" alt="{words}" width="{size[1]}">'
     return f'<img src="{source}" alt="{shown}">'
 
 
@@ -107,7 +123,7 @@ def _wiki_link(state: StateInline, silent: bool) -> bool:
     if not silent:
         target, _, shown = found[2].partition("|")
         token = state.push("wiki_link", "", 0)
-        token.content = shown.strip() or target.strip()
+        token.content = plain_inline(shown).strip() or target.strip()
         token.meta = {"target": f"[[{found[2]}]]", "embedded": bool(found[1])}
     state.pos = found.end()
     return True
@@ -120,7 +136,7 @@ def _wiki(
     target, shown = html.escape(token.meta["target"]), html.escape(token.content)
     name = token.meta["target"][2:-2].partition("|")[0]
     if name.startswith("#"):
-        return f'<a href="#{html.escape(slugify(name))}">{shown.removeprefix("#")}</a>'
+        return f'<a href="{target}">{shown.removeprefix("#")}</a>'
     if token.meta["embedded"]:
         if size := _WIKI_SIZE.fullmatch(shown):
             return f'<img src="{target}" alt="{html.escape(name)}" width="{size[1]}">'
@@ -152,6 +168,39 @@ def _callouts(state: StateCore) -> None:
         if is_start and (found := _CALLOUT.match(text.content)):
             title = found[2].strip() or found[1].capitalize()
             text.content = f"<strong>{title}</strong><br>{text.content[found.end() :]}"
+
+
+def _stated_anchors(state: StateCore) -> None:
+    """Read `{#name}` behind a heading, and Obsidian's `^name` behind a paragraph."""
+    for start, text in pairwise(state.tokens):
+        pattern = _HEADING_ID if start.type == "heading_open" else _BLOCK_ID
+        if text.type == "inline" and (found := pattern.search(text.content)):
+            text.content = text.content[: found.start()].rstrip()
+            if start.hidden:
+                text.content += f'<span id="{found[1]}"></span>'
+            else:
+                start.attrs["id"] = found[1]
+
+
+def _heading_anchors(state: StateCore) -> None:
+    """Name headings by their words. Equal ones are numbered."""
+    seen = Counter[str]()
+    for start, text in pairwise(state.tokens):
+        if start.type == "heading_open" and "id" not in start.attrs:
+            name = anchor(plain_inline(text.content))
+            start.attrs["id"] = f"{name}-{seen[name]}" if seen[name] else name
+            seen[name] += 1
+
+
+def _attributes(state: StateInline, silent: bool) -> bool:
+    """Read `{#name}` and skip `{: .button}`, which site generators allow behind links and emphasis."""
+    is_behind = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "`") and not state.pending
+    found = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if is_behind and not silent else None
+    if found is not None:
+        if name := _HEADING_ID.match(found[0]):
+            state.push("html_inline", "", 0).content = f'<span id="{name[1]}"></span>'
+        state.pos = found.end()
+    return found is not None
 
 
 def _captions(state: StateCore) -> None:
@@ -203,11 +252,14 @@ def _formula(content: str, options: dict[str, Any]) -> str:
 
 
 def _markdown() -> MarkdownIt:
-    markdown = MarkdownIt("commonmark", {"html": True, "tasklists": True}).enable(["table", "strikethrough"])
+    markdown = MarkdownIt(
+        "commonmark", {"html": True, "tasklists": True, "maxNesting": _MOST_NESTING}
+    ).enable(["table", "strikethrough"])
     for plugin in (
         front_matter_plugin,
         footnote_plugin,
         deflist_plugin,
+        admon_plugin,
         gfm_autolink_plugin,
     ):
         markdown.use(plugin)
@@ -219,7 +271,13 @@ def _markdown() -> MarkdownIt:
     markdown.core.ruler.before("inline", "callouts", _callouts)
     markdown.core.ruler.push("captions", _captions)
     markdown.core.ruler.push("alignments", _alignments)
-    markdown.use(anchors_plugin, max_level=6)
+    markdown.core.ruler.before("inline", "stated_anchors", _stated_anchors)
+    markdown.core.ruler.push("heading_anchors", _heading_anchors)
+    markdown.inline.ruler.push("attributes", _attributes)
+    markdown.add_render_rule("admonition_open", lambda *_: "<blockquote>")
+    markdown.add_render_rule("admonition_close", lambda *_: "</blockquote>")
+    markdown.add_render_rule("admonition_title_open", lambda *_: "<p><strong>")
+    markdown.add_render_rule("admonition_title_close", lambda *_: "</strong></p>")
     for name in ("math_block", "math_inline_double"):
         markdown.add_render_rule(name, _block_formula)
     markdown.add_render_rule("wiki_link", _wiki)

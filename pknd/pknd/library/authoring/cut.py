@@ -14,8 +14,6 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import capture_file
 from pknd.formats.capture.markdown import capture_markdown
-from pknd.library.authoring.link_targets import linked_items
-from pknd.library.authoring.planning import kept_links
 from pknd.library.authoring.publish import title_from
 from pknd.library.authoring.publisher import Draft
 from pknd.social.trust.audiences import audience_of, check_widening, widens
@@ -78,9 +76,7 @@ def cutting_draft(
         captured = replace(captured, title=captured.title or title_from(captured.text or ""))
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
-    before = held.record.body.links if isinstance(held.record.body, Item) else ()
-    links = kept_links((origin, *linked_items(db, captured, path, before=before)), None)
-    return Draft(captured, audience, links=links, derived_from=held.record.id), notes
+    return Draft(captured, audience, links=(origin,), written_at=path, derived_from=held.record.id), notes
 
 
 def _readers(

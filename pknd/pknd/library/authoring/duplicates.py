@@ -19,6 +19,7 @@ from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.returned_items import has_content
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.sources.source_files import Source, all_sources, put_sources
 
@@ -109,7 +110,7 @@ def _is_one_file(pair: _Pair) -> bool:
 
 def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_Pair]) -> list[str | None]:
     reasons = {pair.source.item: _reason_to_keep(db, pair) for pair in pairs}
-    linking = "SELECT item FROM link JOIN record ON record.rowid = link.record WHERE target = ? AND head"
+    linking = f"SELECT item FROM record WHERE {LINKING} AND head"  # noqa: S608
     links = {item: [other for (other,) in db.execute(linking, (item,))] for item in reasons}
     # A copy that stays keeps the copies that it links to.
     while linked := [

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,7 +24,6 @@ from pknd.formats.capture.markdown import capture_markdown, heading_of
 from pknd.formats.capture.tags import clean_tags
 from pknd.formats.capture.texts import capture_page
 from pknd.library.authoring.hidden import own_text
-from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.publish import given_language
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.network.contents.content import read_whole
@@ -33,7 +31,6 @@ from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.sources.source_files import path_of
 from pknd.storage.store.store import Store
 
 
@@ -77,14 +74,9 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
     )
 
 
-def links_after(
-    db: sqlite3.Connection, held: Held, item: Item, captured: Captured, request: EditRequest
-) -> tuple[Cid, ...]:
-    """Find the links of an edited item: the old ones if the text stayed, else those of the new text."""
-    if request.path is None and request.text is None:
-        return item.links
-    path = path_of(db, held.record.item_id) if request.path is None else Path(request.path)
-    return (*origin_of(item), *linked_items(db, captured, path, before=item.links))
+def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
+    """Return the links that an edited item keeps beside those of its text."""
+    return item.links if request.path is None and request.text is None else origin_of(item)
 
 
 def origin_of(item: Item) -> tuple[Cid, ...]:

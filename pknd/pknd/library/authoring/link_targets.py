@@ -7,22 +7,19 @@ import re
 import sqlite3
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from urllib.parse import unquote
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
-from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.files import stem_of_name
 from pknd.formats.capture.links import links_of
 from pknd.library.authoring.names import Names
-from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
 _SCHEME = "pkn:"
-_WEB = ("http://", "https://", "mailto:", "#")
+_WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MOST_NAMES = 50
 """Of one file."""
 _NAME_CHARS = 200
@@ -39,7 +36,12 @@ def hrefs_of(captured: Captured) -> tuple[str, ...]:
     found = captured.links
     if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
         found = links_of(without_comments(captured.text, captured.media_type))
-    return tuple(href for href in found if not href.startswith(_WEB))
+    return local_hrefs(found)
+
+
+def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
+    """Leave out links into the web, and those within the text."""
+    return tuple(href for href in hrefs if not href.startswith(_WEB))
 
 
 def names_of(captured: Captured) -> tuple[str, ...]:
@@ -63,49 +65,6 @@ def named_item(href: str) -> Cid | None:
     except BadId:
         return None
     return cid if is_record_cid(cid) else None
-
-
-def linked_items(
-    db: sqlite3.Connection, captured: Captured, path: Path | None, *, before: Sequence[Cid] = ()
-) -> tuple[Cid, ...]:
-    """Return the items that a text links to, each once, in order. Links without a known target are left out.
-
-    `before` are the links of an earlier version. A link by the name of one of these still means it, also if
-    no files tell that.
-    """
-    hrefs = hrefs_of(captured)
-    found: dict[Cid, None] = {}
-    known: PublishedNames | None = None
-    names: dict[str, Cid] = {}
-    for href in hrefs:
-        if (item := named_item(href)) is not None:
-            found.setdefault(item)
-        elif not href.startswith(_SCHEME):
-            if path is not None:
-                known = known or PublishedNames(db, path)
-                item = known.find(href, path)
-            if item is None and before:
-                names = names or _names_before(db, before)
-                item = names.get(_last_name(href))
-            if item is not None:
-                found.setdefault(item)
-    return tuple(found)
-
-
-def _names_before(db: sqlite3.Connection, items: Sequence[Cid]) -> dict[str, Cid]:
-    """Index items by their titles and the names of their files."""
-    names: dict[str, Cid] = {}
-    for cid in items:
-        held = next(iter(versions(db, cid)), None)
-        if held is not None and isinstance(item := held.record.body, Item):
-            name = item.name or item.title
-            names |= dict.fromkeys(map(str.casefold, (item.title, stem_of_name(name), name)), cid)
-    return names
-
-
-def _last_name(href: str) -> str:
-    target = href.strip("[]").partition("|")[0].partition("#")[0]
-    return unquote(target).rpartition("/")[2].strip().casefold()
 
 
 class PublishedNames:

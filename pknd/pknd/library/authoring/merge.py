@@ -18,14 +18,12 @@ from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.links import links_of
 from pknd.formats.capture.markdown import heading_of
 from pknd.library.authoring.edit import origin_of
-from pknd.library.authoring.link_targets import linked_items
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.references import find_item, version_numbers
 from pknd.library.authoring.successors import check_may_continue, replaced_by
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.sources.source_files import path_of
 
 _MARKDOWN = "text/markdown"
 
@@ -138,11 +136,7 @@ def merged_draft(
     )
     item = record.item_id
     sources = tuple(one.record.item_id for one in merging.others)
-    links = (
-        *origin_of(newest),
-        *linked_items(db, captured, path_of(db, item), before=newest.links),
-        *sources,
-    )
+    links = (*origin_of(newest), *sources)
     draft = Draft(
         captured,
         merging.audience,

@@ -16,7 +16,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 
-_FOLDER_NOTES = ("index", "readme")
+FOLDER_NOTES = ("index", "readme")
 """Notes that a link to their folder means."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
 _OPENED_BY = ("obsidian:", "file:", "dendron:")
@@ -66,7 +66,7 @@ class Names:
         _put(self._by_path, key, number)
         stem = key.rpartition("/")[2]
         _put(self._by_name, stem, number)
-        if stem in _FOLDER_NOTES:
+        if stem in FOLDER_NOTES:
             _put(self._by_folder, posixpath.basename(posixpath.dirname(key)), number)
         for name in _other_names(stem):
             _put(self._by_alias, name, number)
@@ -154,7 +154,7 @@ class Names:
         for key in dict.fromkeys((_without_suffix(path), path)):
             if (numbers := self._by_path.get(key)) is not None:
                 return self._best(numbers, place, path)
-        for name in (*_FOLDER_NOTES, posixpath.basename(path)):
+        for name in (*FOLDER_NOTES, posixpath.basename(path)):
             if (numbers := self._by_path.get(f"{path}/{name}")) is not None:
                 return self._best(numbers, place, path)
         return None
@@ -213,6 +213,11 @@ class Names:
             return own != suffix, not beside, path.count("/"), kind, len(path), path
 
         return min(found, key=rank)
+
+
+def key_of(path: str) -> str:
+    """Spell a path as it is compared: folded, and without the suffix of a note."""
+    return _key(_folded(path))
 
 
 def _put(index: dict[str, _Numbers], key: str, number: int) -> None:

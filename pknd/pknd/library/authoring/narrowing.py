@@ -15,6 +15,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files import capture_file
 from pknd.library.authoring.attachments import Attachment
 from pknd.library.authoring.edit import edited
+from pknd.library.authoring.link_tables import next_targets
+from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.publisher import Draft, Publisher
 from pknd.library.authoring.sources import digest_of
 from pknd.library.authoring.successors import replaced_by
@@ -76,6 +78,9 @@ def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) 
             text = captured.text.replace(cid_text(old), cid_text(new))
             links = tuple(href.replace(cid_text(old), cid_text(new)) for href in captured.links)
             captured = replace(captured, text=text, data=text.encode(), links=links)
+        targets = store.read_now(
+            partial(next_targets, hrefs=hrefs_of(captured), path=None, before=[record.id])
+        )
         drafts.append(
             Draft(
                 captured,
@@ -86,6 +91,7 @@ def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) 
                 next((one.file for one in sources if one.record == record.id), None),
                 same_as=record if captured.data is None and item.payload is not None else None,
                 derived_from=item.derived_from,
+                targets={href: new if one == old else one for href, one in targets.items()},
             )
         )
     return drafts

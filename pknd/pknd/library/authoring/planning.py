@@ -6,14 +6,12 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
 from dataclasses import field, replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.limits import LINKS
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -21,6 +19,7 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import capture_file, shown
 from pknd.library.authoring.bookmarks import note_of
 from pknd.library.authoring.carry_over import carried
+from pknd.library.authoring.link_tables import Targets, lacks_targets
 from pknd.library.authoring.payloads import is_content_of
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.sources import ADDED_TO, SHARED_WITH_PLACE, is_here, note_on_import, note_on_place
@@ -213,29 +212,26 @@ def _added_to(
     return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data)), note
 
 
-def lacks_links(db: sqlite3.Connection, plan: Plan, links: Collection[Cid]) -> bool:
+def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
     """Whether the version of an unchanged file lacks any of these links. One that was edited since has the
     links of its own text."""
     if not plan.is_same or plan.source is None or plan.before != plan.source.record:
         return False
     held = get(db, plan.before)
-    return (
-        held is not None
-        and isinstance(held.record.body, Item)
-        and not set(links) <= set(held.record.body.links)
-    )
+    return held is not None and lacks_targets(db, held.record, links)
 
 
-def with_links(
-    db: sqlite3.Connection, plan: Plan, captured: Captured, links: tuple[Cid, ...]
-) -> Draft | None:
+def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
     """The next version of an unchanged file, with all its links and nothing else changed; None where it lacks
     none."""
     held = None if plan.before is None else get(db, plan.before)
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None
     record, item = held.record, held.record.body
-    if not isinstance(item, Item):
+    if not isinstance(item, Item) or item.payload is None:
+        return None
+    # After old versions were dropped, the file's version may be an edited one.
+    if not any(is_content_of(captured, item.payload, traces=whole) for whole in (False, True)):
         return None
     same = replace(
         captured,
@@ -246,9 +242,4 @@ def with_links(
         dated=record.dated,
     )
     replaced = replaced_by_next(db, plan.source.item, record.author)
-    return Draft(same, plan.audience, plan.source.item, replaced, links, plan.file)
-
-
-def kept_links(links: tuple[Cid, ...], item: Cid | None) -> tuple[Cid, ...]:
-    """Links as a record has them: none to itself, and no more than it may have."""
-    return tuple(dict.fromkeys(cid for cid in links if cid != item))[:LINKS]
+    return Draft(same, plan.audience, plan.source.item, replaced, source=plan.file, targets=links)

@@ -26,9 +26,9 @@ from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.attachments import attachments_of
 from pknd.library.authoring.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
 from pknd.library.authoring.hidden import as_written
-from pknd.library.authoring.link_targets import linked_items, names_of
+from pknd.library.authoring.link_targets import names_of
 from pknd.library.authoring.places import canonical
-from pknd.library.authoring.planning import Readers, kept_links, next_version, plan_file
+from pknd.library.authoring.planning import Readers, next_version, plan_file
 from pknd.library.authoring.publisher import Draft, Made, Publisher
 from pknd.library.authoring.returned_items import ReturnedItems
 from pknd.library.authoring.saved_files import SavedFiles
@@ -164,7 +164,6 @@ def plan(
         confirmed=request.secret if request.widen is None else request.widen,
     )
     captured, file, alone = given.captured, given.file, given.alone
-    links = kept_links(linked_items(db, captured, None if file is None else file.path), None)
     if file is None or alone is None:
         if (url := request.url) is not None:
             again = own_bookmark(db, me, url, kind=captured.kind, audience=request.audience)
@@ -177,7 +176,7 @@ def plan(
         audience = audience_of(request.audience, captured.audience, default)
         if request.path is not None:
             check(SavedFiles(db).limit(db, captured, None) or PUBLIC, audience)
-        return ToWrite(Draft(captured, audience, links=links, traces=request.keep_metadata))
+        return ToWrite(Draft(captured, audience, traces=request.keep_metadata))
     source, returned = source_of(db, file), ReturnedItems(db, me)
     source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
     readers = Readers(default, request.audience, captured.audience, widen=True)
@@ -196,7 +195,6 @@ def plan(
     draft = replace(
         draft,
         captured=_with_fields(draft.captured, request),
-        links=kept_links(links, draft.item),
         traces=request.keep_metadata,
     )
     return ToWrite(draft, tuple(notes))
@@ -211,9 +209,8 @@ def _new_bookmark(
     if audience != PRIVATE and (reason := _held_back(given, request)) is not None:
         audience = PRIVATE
         notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
-    links = kept_links(linked_items(db, captured, None), None)
     said = _with_fields(_named_by(page, captured, default_lang), request)
-    return ToWrite(Draft(said, audience, links=links, page=page.text), tuple(notes))
+    return ToWrite(Draft(said, audience, page=page.text), tuple(notes))
 
 
 def _bookmark_again(
@@ -245,7 +242,7 @@ def _bookmark_again(
         was,
         record.item_id,
         replaced_by_next(db, record.item_id, record.author),
-        linked_items(db, given.captured, None) if is_new else item.links,
+        () if is_new else item.links,
         page=page.text,
     )
     return ToWrite(draft, tuple(notes))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -27,6 +28,13 @@ from pknd.formats.media.reader import MediaReader
 from pknd.library.authoring.analysis import Analysed, analyse_items
 from pknd.library.authoring.drafts import item_body, wording_of
 from pknd.library.authoring.hidden import for_others
+from pknd.library.authoring.link_tables import (
+    Targets,
+    handle_of,
+    next_targets,
+    with_targets,
+)
+from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.media import described
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
@@ -40,7 +48,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.social.circles import epoch_of, rosters
-from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, put_sources
+from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_page
 
 
@@ -67,6 +75,12 @@ class Draft:
     """When it is deleted everywhere, in ms since 1970."""
     page: str = ""
     """The text of a bookmark's page, just fetched."""
+    targets: Targets | None = None
+    """The targets of the text's links, where an import has found them. They are added to `links`."""
+    handle: bytes | None = None
+    """Its name in texts that were signed before it."""
+    written_at: Path | None = None
+    """The file from which its links lead, if that is not the item's own."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Return the content for the audience, and the comments that stay home; as `for_others`."""
@@ -194,7 +208,7 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
-        body = self._with_page(body, draft)
+        body = self._with_links(self._with_page(body, draft), draft)
         audience = None if epoch is None else draft.audience
         record, wire = self._sign(
             captured.kind.value,
@@ -332,6 +346,19 @@ class Publisher:
             # Its epochs begin when its members change.
             return _circle_key(db, self._people.view, audience, has_left=has_left)
         return known_epoch(db, self._env.keys.author, audience)
+
+    def _with_links(self, body: Item, draft: Draft) -> Item:
+        hrefs, item = hrefs_of(draft.captured), draft.item
+
+        def find(db: sqlite3.Connection) -> Targets:
+            path = draft.written_at if draft.source is None else draft.source.path
+            before = filter(None, (*draft.replaces, draft.derived_from))
+            return next_targets(db, hrefs, path or (path_of(db, item) if item else None), before)
+
+        read = self._env.store.read_now
+        if handle := draft.handle if item is None else read(lambda db: handle_of(db, item)):
+            body = replace(body, handle=handle)
+        return with_targets(body, draft.targets or read(find), item) if hrefs else body
 
     def _with_page(self, item: Item, draft: Draft) -> Item:
         if draft.page:

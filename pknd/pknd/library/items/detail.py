@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
 
 from pkn_protocol.control.items import (
     Contributor,
     ItemDetail,
-    Linked,
     Reference,
     TextState,
 )
@@ -18,12 +16,14 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.items.cuttings import cuttings_of, origin_of
+from pknd.library.items.links import links_in
 from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
+from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.feeds import enclosures_of
@@ -45,6 +45,7 @@ def detail_of(
     cuttings = cuttings_of(db, all_versions, view)
     cut = {one.id for one in cuttings}
     text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
+    linked, targets = links_in(db, record, text or "")
     said = remarks_on(db, record.item_id, now=now)
     if item.payload is None or not is_text(item.payload):
         state = TextState.NONE
@@ -80,7 +81,7 @@ def detail_of(
         verified=True,
         replaces=tuple(map(cid_text, record.replaces)),
         derived_from=None if item.derived_from is None else cid_text(item.derived_from),
-        links=tuple(map(cid_text, item.links)),
+        links=tuple(map(cid_text, linked_ids(db, record))),
         heads=tuple(cid_text(version.record.id) for version in all_versions if version.head),
         versions=len(all_versions),
         contributors=tuple(
@@ -98,7 +99,8 @@ def detail_of(
             for other in backlinks(db, record.item_id, most=_MOST_BACKLINKS)
             if isinstance(other.record.body, model.Item) and cid_text(other.record.item_id) not in cut
         ),
-        linked=tuple(_linked(db, item)),
+        linked=linked,
+        targets=targets,
         text=text,
         text_state=state,
         page_text=page_text(db, record),
@@ -111,11 +113,3 @@ def detail_of(
         tags_by=tags_of(said.taggings, view),
         shares=shares_of(said.shares, view),
     )
-
-
-def _linked(db: sqlite3.Connection, item: model.Item) -> Iterator[Linked]:
-    for cid in item.links:
-        held = next((one for one in versions(db, cid) if one.head), None)
-        if held is not None and isinstance(other := held.record.body, model.Item):
-            media_type = None if other.payload is None else other.payload.type
-            yield Linked(cid_text(cid), other.title, other.name, media_type)

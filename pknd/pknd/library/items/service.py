@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.errors import ErrorCode
@@ -168,7 +169,6 @@ class Items:
         audience = held.record.audience or PUBLIC
         await asyncio.to_thread(check_secret, request.path, request.text, audience)
         captured = await asyncio.to_thread(edited, store, held, item, request, self._people.view)
-        links = await store.read(lambda db: links_after(db, held, item, captured, request))
         is_same = captured.data is None and captured.path is None and item.payload is not None
         if is_same:
             captured = replace(captured, text=await self._media.text(held))
@@ -177,7 +177,8 @@ class Items:
             audience,
             item=held.record.item_id,
             replaces=going.replaces,
-            links=links,
+            links=links_after(item, request),
+            written_at=None if request.path is None else Path(request.path),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
         )

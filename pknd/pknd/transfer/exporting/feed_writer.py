@@ -189,10 +189,11 @@ class FeedWriter:
         from pknd.formats.html.texts import cleaned
         from pknd.library.items.links import Links
 
-        links = Links(item.linked)
+        # The title of an item that is not in the feed must not become the words of a link.
+        links = Links([one for one in item.linked if f"/items/{one.id}" in shown], item.targets)
 
         def find(href: str) -> str | None:
             # Other texts are entries of their own, or not for the readers of this feed.
             return shown.get(links.find(href) or "")
 
-        return str(await asyncio.to_thread(cleaned, page, find, content=""))
+        return str(await asyncio.to_thread(lambda: cleaned(links.in_place(page), find, find)))

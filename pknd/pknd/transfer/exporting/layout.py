@@ -88,9 +88,9 @@ class Layout:
         number = self._names.find(href, f"/{path}")
         return None if number is None else self._numbers[number]
 
-    def targets(self, one: Exported, item: Item) -> list[Target]:
+    def targets(self, one: Exported, links: Sequence[Cid]) -> list[Target]:
         """The exported items that another one links to, and itself, which its record does not name."""
-        linked = dict.fromkeys((*item.links, one.item))
+        linked = dict.fromkeys((*links, one.item))
         return [_target(one, self.items[cid]) for cid in linked if cid in self.items]
 
 
@@ -192,14 +192,7 @@ def _target(one: Exported, other: Exported) -> Target:
         and os.path.relpath(other.source, one.source.parent)
         == os.path.relpath(other.path, os.path.dirname(one.path) or ".")  # noqa: PTH120 - no real path
     )
-    place = other.source if other.source is not None and one.source is not None else None
-    called = str(place) if place is not None else f"/{other.name or other.title}"
-    return Target(other.item, other.title, other.path, (called, other.title, *other.aliases), is_as_before)
-
-
-def place_of(one: Exported) -> str:
-    """Where an item's text was when its links were written."""
-    return "/text.md" if one.source is None else str(one.source)
+    return Target(other.item, other.title, other.path, is_as_before)
 
 
 def _decoded(name: str) -> str:

@@ -21,6 +21,7 @@ from pknd.formats.capture.export_notes import NotedFields
 from pknd.formats.capture.front_matter import REMARKS_MARK
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.hidden import insertions_of, own_text
+from pknd.library.authoring.link_tables import targets_in
 from pknd.library.items.content_reader import ContentReader
 from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import audience_label, widens
@@ -28,13 +29,14 @@ from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
 from pknd.storage.store.sources.web_pages import page_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.front_matter import front_matter
 from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out, place_of
+from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out
 from pknd.transfer.exporting.relative_links import with_relative_links
 from pknd.transfer.exporting.remarks import page_section, remarks_text
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
@@ -138,13 +140,14 @@ class MarkdownExport:
         if not isinstance(item, Item):
             raise LookupError("it is not an item")
         data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
-        targets = layout.targets(one, item)
+        meant = targets_in(db, held.record, data.decode("utf-8", "replace"))
+        targets = layout.targets(one, (*linked_ids(db, held.record), *meant.values()))
         targets = [target for target in targets if _may_name(db, held, data, target.item)]
         text, others = with_relative_links(
             own_text(db, self._env.store.files, held, data.decode("utf-8", "replace"), view.me),
             one.path,
             targets,
-            place=place_of(one),
+            meant=meant,
             leads_to=partial(layout.meant, path=one.path),
         )
         fields = front_matter(

@@ -7,28 +7,25 @@ from __future__ import annotations
 
 import html
 import posixpath
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote, unquote
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.formats.capture.links import FoundLink, LinkForm, found_links
 from pknd.library.authoring.link_targets import named_item
-from pknd.library.authoring.names import Names
 
 _NOTE = ".md"
 
 
 @value_class
 class Target:
-    """An exported item that a text links to. `called` are its file's path as the text may have it, and other
-    names; `path` is where it lies in the export. `is_as_before`: the text and it lie to each other as when
-    the link was written."""
+    """An exported item that a text links to. `path` is where it lies in the export. `is_as_before`: the text
+    and it lie to each other as when the link was written."""
 
     item: Cid
     title: str
     path: str
-    called: Sequence[str]
     is_as_before: bool = False
 
 
@@ -37,26 +34,21 @@ def with_relative_links(
     path: str,
     targets: Sequence[Target],
     *,
-    place: str,
+    meant: Mapping[str, Cid],
     leads_to: Callable[[str], Cid | None],
 ) -> tuple[str, tuple[str, ...]]:
     """Write the links of a text that lies at `path`, and return relative paths to the targets that it does
     not name.
 
-    `place` is where the text was when its links were written. `leads_to` finds the item that a link means
-    in the export.
+    `meant` has the item of each link. `leads_to` finds the item that a link would mean in the export.
     """
     if not targets:
         return text, ()
-    names = Names()
-    for target in targets:
-        names.call(names.add(target.called[0]), target.called[1:])
     by_item = {target.item: target for target in targets}
     parts, at, met = [], 0, set[Cid]()
     for link in found_links(text):
-        item = named_item(link.target)
-        number = None if item is not None else names.find(link.target, place)
-        found = by_item.get(item) if item is not None else None if number is None else targets[number]
+        item = named_item(link.target) or meant.get(link.target)
+        found = None if item is None else by_item.get(item)
         if found is None:
             continue
         met.add(found.item)
@@ -88,9 +80,12 @@ def _written(link: FoundLink, text: str, address: str, title: str) -> tuple[int,
     begin, end = link.begin, link.end
     _, hash_mark, part = link.target.partition("#")
     if link.form is LinkForm.WIKI:
-        name, bar, shown = text[begin:end].partition("|")
+        # In a table the bar is escaped.
+        is_cell = "\\|" in link.target or text.startswith("|", text.rfind("\n", 0, begin) + 1)
+        name, _, shown = text[begin:end].replace("\\|", "|").partition("|")
+        bar = "\\|" if is_cell else "|"
         _, hash_mark, part = name.partition("#")
-        return begin, end, f"{unquote(address).removesuffix(_NOTE)}{hash_mark}{part}|{shown if bar else name}"
+        return begin, end, f"{unquote(address).removesuffix(_NOTE)}{hash_mark}{part}{bar}{shown or name}"
     if link.form is LinkForm.ID:
         if text[begin - 1 : begin] == "<" and text[end : end + 1] == ">":
             begin, end = begin - 1, end + 1

@@ -15,6 +15,7 @@ from pathlib import Path
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import shown
@@ -26,7 +27,7 @@ from pknd.social.trust.circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
-from pknd.transfer.importing.relinking import LateLinks, items_of
+from pknd.transfer.importing.relinking import targets_of
 from pknd.transfer.importing.signing_order import signing_order
 from pknd.transfer.importing.survey import Survey, failure
 
@@ -41,7 +42,6 @@ class Written:
 
     stored: set[int] = field(default_factory=set)
     failed: dict[int, FailedFile] = field(default_factory=dict)
-    late: list[LateLinks] = field(default_factory=list)
     notes: list[FileNote] = field(default_factory=list)
     is_volume_full: bool = False
 
@@ -75,6 +75,7 @@ class BatchWriter:
         self._plans = plans
         self._traces = traces
         self._run: int | None = None
+        self._handles: dict[int, bytes] = {}
         self.done = Written()
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
@@ -158,22 +159,20 @@ class BatchWriter:
         return _Drafted(captured, drafts, analysed)
 
     def _sign(self, batch: _Drafted, epochs: Mapping[str, EpochKey]) -> dict[int, Made]:
-        """Sign a batch, each file with the links to what is an item by then; blocking."""
+        """Sign a batch; blocking."""
         survey, done = self._survey, self.done
         made: dict[int, Made] = {}
         for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
             path = self._plans[number].file.path
-            links = items_of(survey, number)
-            if links or self._traces:
-                draft = replace(draft, links=links, traces=self._traces)
+            handle = self._handles.pop(number, None)
+            targets = targets_of(survey, number, self._handle)
+            if targets or handle or self._traces:
+                draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             try:
                 one = self._publisher.make(draft, analysed, epochs.get(draft.audience))
             except DomainError as error:
                 done.failed[number] = failure(path, error)
                 continue
-            if len(links) < len(survey.files[number].links):
-                done.late.append(LateLinks(number, unchanged=False))
-                survey.kept.put(number, batch.captured[number])
             if number in survey.linked:
                 survey.items[number] = one.record.item_id
             made[number] = one
@@ -181,6 +180,12 @@ class BatchWriter:
                 done.notes.append(FileNote(shown(path), note))
         self._publisher.check_room(list(made.values()))
         return made
+
+    def _handle(self, number: int) -> bytes:
+        """Name a file that is no item yet."""
+        if number not in self._plans:
+            return NOWHERE
+        return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
 
     async def _store(self, made: dict[int, Made]) -> None:
         """Store a batch, and note its new items as those of this import."""

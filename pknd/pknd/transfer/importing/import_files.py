@@ -27,7 +27,7 @@ from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
 from pknd.library.authoring.places import canonical
-from pknd.library.authoring.planning import Plan, lacks_links, plan_file
+from pknd.library.authoring.planning import Plan, plan_file
 from pknd.library.authoring.publisher import Publisher
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.circles import PRIVATE
@@ -42,7 +42,7 @@ from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
-from pknd.transfer.importing.relinking import LateLinks, items_of, relink
+from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, begin_survey, failure
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.wide_audiences import left_for
@@ -60,7 +60,7 @@ class _Planned:
 
     new: dict[int, Plan] = field(default_factory=dict)
     same: list[Plan] = field(default_factory=list)
-    late: list[LateLinks] = field(default_factory=list)
+    late: list[int] = field(default_factory=list)
     skipped: list[FileNote] = field(default_factory=list)
     left: dict[int, LeftItem] = field(default_factory=dict)
     elsewhere: set[Path] = field(default_factory=set)
@@ -171,7 +171,7 @@ class Importer:
                 async for progress in steps:
                     yield progress
             await self._note_standalone(survey, set(named), done.stored)
-            late = [] if done.is_volume_full else [*planned.late, *done.late]
+            late = [] if done.is_volume_full else planned.late
             async for step in relink(self._env, self._publisher, survey, late):
                 linked += step.linked
                 done.notes += [_not_linked(path, error) for path, error in step.failed]
@@ -191,7 +191,14 @@ class Importer:
             dict(Counter(audience_label(people, one.audience) for one in new.values())),
             request.dry_run,
             tuple(planned.skipped),
-            (*_notes(survey, new), *withheld, *kept_narrow(survey, new, people), *done.notes, *more),
+            (
+                *_notes(survey, new),
+                *withheld,
+                *kept_narrow(survey, new, people),
+                *done.notes,
+                *more,
+                *dead_links(survey, new),
+            ),
             tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
             linked,
             tuple(gone),
@@ -227,9 +234,8 @@ class Importer:
                     planned.new[number] = plan
                     continue
                 planned.same.append(plan)
-                links = items_of(survey, number)
-                if len(links) < len(one.links) or lacks_links(db, plan, links):
-                    planned.late.append(LateLinks(number, unchanged=True))
+                if may_lack_links(db, survey, number, plan):
+                    planned.late.append(number)
 
         self._env.store.read_now(work)
         return planned

@@ -1,38 +1,34 @@
-"""Links to files that were published after those that link to them.
-
-An item's id is the digest of its first version, links and signature included, so of two notes that link to
-each other one is signed before the other has an id. Once both have one, the first gets another version.
-"""
+"""Targets of the links in an import, and new versions of unchanged files whose targets came later."""
 
 from __future__ import annotations
 
 import asyncio
+import re
 import sqlite3
-from collections.abc import AsyncGenerator, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
+from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.library.authoring.planning import Plan, kept_links, lacks_links, plan_file, with_links
+from pknd.formats.capture.files import shown
+from pknd.library.authoring.link_tables import (
+    Targets,
+)
+from pknd.library.authoring.planning import Plan, lacks_links, plan_file, with_links
 from pknd.library.authoring.publisher import Draft, Publisher
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.survey import Survey, Surveyed
 
+_NAMED_LINKS = 5
+_OTHER_PROGRAM = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[\w+://")
 _BATCH = 100
 _BATCH_BYTES = 32 * 1024 * 1024
 """As an import's."""
-
-
-@value_class
-class LateLinks:
-    """A file, by its number, that may lack links to what has become an item since it was signed. `unchanged`:
-    it was not signed by this import."""
-
-    number: int
-    unchanged: bool
 
 
 @value_class
@@ -45,14 +41,38 @@ class Relinked:
     failed: tuple[tuple[Path, DomainError], ...] = ()
 
 
-def items_of(survey: Survey, number: int) -> tuple[Cid, ...]:
-    """What a file links to, as far as it is an item by now."""
-    found = (survey.items.get(link) if isinstance(link, int) else link for link in survey.files[number].links)
-    return kept_links(tuple(item for item in found if item is not None), survey.items.get(number))
+def targets_of(survey: Survey, number: int, handle: Callable[[int], bytes] = lambda _: NOWHERE) -> Targets:
+    """Name the target of each link of a file. `handle` names a file that is no item yet."""
+
+    def named(target: int | Cid | None) -> bytes:
+        if not isinstance(target, int):
+            return target or NOWHERE
+        return ITSELF if target == number else survey.items.get(target) or handle(target)
+
+    return {href: named(target) for href, target in survey.files[number].targets}
+
+
+def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Plan) -> bool:
+    """Tell whether an unchanged file lacks a link now, or may once the other files are items."""
+    links = survey.files[number].links
+    is_waiting = any(isinstance(link, int) and link not in survey.items for link in links)
+    return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(survey, number)))
+
+
+def dead_links(survey: Survey, numbers: Iterable[int]) -> Iterator[FileNote]:
+    """Tell of the links in notes that mean no imported file."""
+    for one in map(survey.files.__getitem__, numbers):
+        dead = [href for href, target in one.targets if target is None and not _OTHER_PROGRAM.match(href)]
+        if dead and not one.is_shown:
+            named = ", ".join(f'"{href}"' for href in dead[:_NAMED_LINKS]) + (
+                ", …" if dead[_NAMED_LINKS:] else ""
+            )
+            count = "1 link leads" if len(dead) == 1 else f"{len(dead)} links lead"
+            yield FileNote(shown(one.file.path), f"{count} to no imported file: {named}")
 
 
 async def relink(
-    env: Environment, publisher: Publisher, survey: Survey, late: Sequence[LateLinks]
+    env: Environment, publisher: Publisher, survey: Survey, late: Sequence[int]
 ) -> AsyncGenerator[Relinked, None]:
     """Write the missing links as new versions. One that cannot be written keeps no other from it, and the
     files themselves are items already."""
@@ -61,20 +81,19 @@ async def relink(
         found = await asyncio.to_thread(_drafts, env, survey, part)
         failed = await _write(publisher, found)
         seen += len(part)
-        amiss = {one for one, _ in failed}
         yield Relinked(
             seen,
-            sum(one.unchanged for one, _ in found if one not in amiss),
-            tuple((survey.files[one.number].file.path, error) for one, error in failed),
+            len(found) - len(failed),
+            tuple((survey.files[one].file.path, error) for one, error in failed),
         )
 
 
-def parts(survey: Survey, late: Sequence[LateLinks]) -> Iterator[Sequence[LateLinks]]:
+def parts(survey: Survey, late: Sequence[int]) -> Iterator[Sequence[int]]:
     """As many at once as fit into memory: their files are read whole."""
-    part: list[LateLinks] = []
+    part: list[int] = []
     size = 0
     for one in late:
-        bytes_now = survey.files[one.number].size
+        bytes_now = survey.files[one].size
         if part and (len(part) >= _BATCH or size + bytes_now > _BATCH_BYTES):
             yield part
             part, size = [], 0
@@ -84,9 +103,7 @@ def parts(survey: Survey, late: Sequence[LateLinks]) -> Iterator[Sequence[LateLi
         yield part
 
 
-async def _write(
-    publisher: Publisher, found: Sequence[tuple[LateLinks, Draft]]
-) -> list[tuple[LateLinks, DomainError]]:
+async def _write(publisher: Publisher, found: Sequence[tuple[int, Draft]]) -> list[tuple[int, DomainError]]:
     """All at once, or if that is not to be, one by one: those that cannot be."""
     if not found:
         return []
@@ -103,24 +120,23 @@ async def _write(
     return []
 
 
-def _drafts(env: Environment, survey: Survey, part: Sequence[LateLinks]) -> list[tuple[LateLinks, Draft]]:
-    def due(db: sqlite3.Connection) -> list[tuple[LateLinks, Plan]]:
-        found = ((one, _plan(db, survey.files[one.number])) for one in part)
+def _drafts(env: Environment, survey: Survey, part: Sequence[int]) -> list[tuple[int, Draft]]:
+    def due(db: sqlite3.Connection) -> list[tuple[int, Plan]]:
+        found = ((one, _plan(db, survey.files[one])) for one in part)
         return [
             (one, plan)
             for one, plan in found
-            if plan is not None and lacks_links(db, plan, items_of(survey, one.number))
+            if plan is not None and lacks_links(db, plan, targets_of(survey, one))
         ]
 
     # Files are read while no snapshot of the database is held.
-    captured = [(one, plan, _captured(survey, one.number)) for one, plan in env.store.read_now(due)]
+    captured = [(one, plan, _captured(survey, one)) for one, plan in env.store.read_now(due)]
 
-    def work(db: sqlite3.Connection) -> list[tuple[LateLinks, Draft]]:
+    def work(db: sqlite3.Connection) -> list[tuple[int, Draft]]:
         return [
             (one, draft)
             for one, plan, file in captured
-            if file is not None
-            and (draft := with_links(db, plan, file, items_of(survey, one.number))) is not None
+            if file is not None and (draft := with_links(db, plan, file, targets_of(survey, one))) is not None
         ]
 
     return env.store.read_now(work)

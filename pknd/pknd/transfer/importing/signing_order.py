@@ -1,7 +1,7 @@
 """The order in which files are signed: what is linked to comes before what links to it.
 
-A link names an item by the digest of its first version, so it can be signed only once the other has one.
-Where notes link in circles, some get their links in a second version; this order makes them few.
+An item's id is the digest of its first version. Where notes link in circles, some name the others by handles,
+which earlier programs do not read. This order makes them few.
 """
 
 from __future__ import annotations

@@ -71,6 +71,8 @@ class Surveyed:
     source: Source | None = None
     before: str | None = None
     links: tuple[int | Cid, ...] = ()
+    targets: tuple[tuple[str, int | Cid | None], ...] = ()
+    """Each link as it is written, and its target."""
     notes: tuple[str, ...] = ()
     is_shown: bool = False
     has_place: bool = False
@@ -246,6 +248,7 @@ class Survey:
             targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
             found = dict.fromkeys(target for target in targets if target is not None and target != number)
             self.files[number].links = tuple(found)
+            self.files[number].targets = tuple(zip(hrefs, targets, strict=True))
             self.linked.update(found, (number,))
         self._hrefs.clear()
         for number, hrefs in self._hidden_hrefs.items():

@@ -24,7 +24,7 @@ FORMS = {
     "<img width=3 src='a b.png'> <a href=\"x.md\">x</a> <IMG SRC=c.png>": ["a b.png", "x.md", "c.png"],
     "[x]({% link _docs/a.md %}) {% post_url 2020-01-02-b %}": ["_docs/a.md", "2020-01-02-b"],
     '[x]({{< ref "a.md" >}}) {{% relref "/b" %}} {{< figure src="c.png" >}}': ["a.md", "/b", "c.png"],
-    "[x]({{ '/docs/a/' | relative_url }}) [y]({{ site.url }}/x)": ["/docs/a/"],
+    "[x]({{ '/docs/a/' | relative_url }}) [y]({{ site.url }}/x)": ["/docs/a/", "/x"],
     "```\n[x](a.md)\n```\n[y](b.md)": ["b.md"],
     "- ~~~~ python\n  [[a]]\n  ~~~\n  [[b]]\n  ~~~~\n- [[c]]": ["[[c]]"],
     "`[x](a.md)` and ``[[b]] ` [[c]]`` but ` [[d]]": ["[[d]]"],

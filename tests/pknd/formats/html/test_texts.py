@@ -67,7 +67,10 @@ def test_the_habits_of_programs_for_notes_are_rendered(text: str, expected: str)
 
 def test_embedded_items_are_players_or_links() -> None:
     kinds = {"call.mp3": "audio/mpeg", "clip.mp4": "video/mp4", "map.pdf": "application/pdf"}
-    links = Links([Linked(name[:-4], name, name, kind) for name, kind in kinds.items()])
+    links = Links(
+        [Linked(name[:-4], name, name, kind) for name, kind in kinds.items()],
+        {"[[call.mp3]]": "call", "map.pdf": "map"},
+    )
     text = '![[call.mp3]] ![](pkn:clip) ![](map.pdf) <video autoplay src="https://example.org/a.mp4"></video>'
     page = cleaned(links.in_place(markdown_html(text)), links.find)
     assert '<audio src="/items/call/content"' in page and '<video src="/items/clip/content"' in page
@@ -122,3 +125,21 @@ async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
         assert "<em>well</em>" in await Renderer().markdown("All is *well* again.")
     finally:
         await renderer.close()
+
+
+@pytest.mark.parametrize("levels", [10, 50, 80])
+def test_a_deep_list_hides_nothing(levels: int) -> None:
+    page = shown("".join(f"{'  ' * level}- item\n" for level in range(levels)) + "\nThe rest")
+    assert page.count("item") == levels and "The rest" in page
+
+
+@pytest.mark.parametrize(
+    "link", ["{% link stall.md %}", '{{< ref "stall.md" >}}', "{{ site.baseurl }}stall.md"]
+)
+def test_templates_of_site_generators_are_links(link: str) -> None:
+    assert re.fullmatch(r'<p><a href="/items/stall"[^>]*>it</a></p>\s*', shown(f"[it]({link}){{: .button}}"))
+
+
+def test_a_badge_keeps_its_link() -> None:
+    page = shown("[![Build](https://example.org/b.svg)](stall.md) <img src='https://example.org/c.png'>")
+    assert re.findall('href="(.*?)"', page) == ["/items/stall", "https://example.org/c.png"]

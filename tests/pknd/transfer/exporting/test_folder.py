@@ -74,12 +74,16 @@ async def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path, en
 
 def test_links_lead_from_file_to_file_and_stay_where_they_do() -> None:
     targets = [
-        Target(ONE, "One [1]", "sub/One.md", ("/one.md", "One [1]")),
-        Target(OTHER, "Picture", "p q.png", ("/img/p q.png",)),
+        Target(ONE, "One [1]", "sub/One.md"),
+        Target(OTHER, "Picture", "p q.png"),
     ]
     text = f"[[one|it]] pkn:{cid_text(ONE)} ![p](img/p%20q.png) [w](https://a.b) `[[one]]` [t](one.md#part)"
     written, rest = with_relative_links(
-        text, "sub/text.md", targets, place="/text.md", leads_to=lambda href: None
+        text,
+        "sub/text.md",
+        targets,
+        meant={"[[one|it]]": ONE, "one.md#part": ONE, "img/p%20q.png": OTHER},
+        leads_to=lambda href: None,
     )
     assert written == (
         "[[One|it]] [One \\[1\\]](One.md) ![p](../p%20q.png) [w](https://a.b) `[[one]]` [t](One.md#part)"

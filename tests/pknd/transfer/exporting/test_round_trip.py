@@ -21,6 +21,7 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.links import found_links
 from pknd.network.contents.content import read_whole
+from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Filter, listed, versions
 from pknd.transfer.exporting.file_names import NAME_BYTES
 from tests.e2e.inside import Inside, until_so
@@ -118,7 +119,7 @@ async def everything(one: Inside) -> Counter[tuple[object, ...]]:
             text: object = data
             if item.payload is not None and item.payload.type == "text/markdown":
                 text = without_targets(data.decode())
-            linked = [versions(db, cid)[0].record.body for cid in item.links]
+            linked = [versions(db, cid)[0].record.body for cid in linked_ids(db, held.record)]
             titles = tuple(sorted(other.title for other in linked if isinstance(other, Item)))
             fields = (item.title, held.record.kind, held.record.audience, item.tags, item.lang, item.url)
             found[(*fields, text, titles)] += 1

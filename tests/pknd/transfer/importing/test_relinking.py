@@ -21,7 +21,7 @@ from pknd.library.authoring.planning import Readers
 from pknd.library.authoring.publisher import Draft, Made, Publisher
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import SourceFile
-from pknd.transfer.importing.relinking import LateLinks, parts
+from pknd.transfer.importing.relinking import parts
 from pknd.transfer.importing.survey import Survey, Surveyed
 from tests.e2e.inside import Inside
 
@@ -43,9 +43,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
     folder = tmp_path / "notes"
     folder.mkdir()
     for pair in ("good", "bad"):
-        for one, other in ((1, 2), (2, 1)):
-            text = f"# {pair} {one}\n\nsee [it]({pair}{other}.md)"
-            (folder / f"{pair}{one}.md").write_text(text, encoding="utf-8")
+        (folder / f"{pair}.md").write_text(f"# {pair}\n\nsee [it](later.md)", encoding="utf-8")
     make = Publisher.make
 
     def refusing(self: Publisher, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
@@ -56,8 +54,10 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
     monkeypatch.setattr(Publisher, "make", refusing)
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
+        await import_folder(ann.folder, folder)
+        (folder / "later.md").write_text("# later", encoding="utf-8")
         done = await import_folder(ann.folder, folder)
-        assert (done["imported"], done["failed"]) == (4, [])
+        assert (done["imported"], done["failed"]) == (1, [])
         [note] = done["notes"]
         assert Path(note["path"]).name.startswith("bad") and "cannot be published" in note["note"]
         links = {}
@@ -66,8 +66,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
             held = ann.env.store.read_now(partial(get, cid=cid))
             assert held is not None and isinstance(held.record.body, Item)
             links[summary.title] = len(held.record.body.links)
-        assert links["good 1"] == links["good 2"] == 1
-        assert links["bad 1"] + links["bad 2"] == 1
+        assert links == {"good": 1, "bad": 0, "later": 0}
 
 
 def test_what_is_read_at_once_is_bounded_in_bytes() -> None:
@@ -76,7 +75,7 @@ def test_what_is_read_at_once_is_bounded_in_bytes() -> None:
     for number, size in enumerate((20 * MB, 20 * MB, 40 * MB, *[1000] * 250)):
         file = SourceFile(Path(f"/{number}.md"), b"")
         survey.files[number] = Surveyed(number, file, size, Readers("trusted"))
-        late.append(LateLinks(number, unchanged=False))
+        late.append(number)
     found = list(parts(survey, late))
     assert [one for part in found for one in part] == late
     assert [len(part) for part in found] == [1, 1, 1, 100, 100, 50]

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import get_setting, put_setting, settings_below
 from pknd.storage.store.sources.imports import forget_imported
@@ -92,8 +93,8 @@ def shown_by(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
     return [
         (Cid(other), audience)
         for other, audience in db.execute(
-            "SELECT record.item, coalesce(record.audience, 'public') FROM link"
-            " JOIN record ON record.rowid = link.record WHERE link.target = ? AND record.head"
+            "SELECT record.item, coalesce(record.audience, 'public') FROM record NOT INDEXED"  # noqa: S608
+            f" WHERE {LINKING} AND record.head"
             " AND EXISTS (SELECT 1 FROM source WHERE source.item = record.item)",
             (item,),
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from base64 import b64encode
 from collections.abc import AsyncGenerator
 from functools import partial
 from pathlib import Path
@@ -12,7 +13,7 @@ from urllib.parse import quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary, SiteRequest
 from pkn_protocol.control.work import FileNote, Progress
-from pkn_protocol.records.ids import Cid, cid_text, did_key
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
@@ -22,24 +23,29 @@ from pknd.formats.capture.html import visible_text
 from pknd.formats.html.renderer import Renderer, as_written
 from pknd.formats.html.texts import WEB, cleaned
 from pknd.library.authoring.link_targets import named_item
-from pknd.library.authoring.names import Names
 from pknd.library.items.content_reader import ContentReader
+from pknd.library.items.links import Links, links_in
 from pknd.network.contents.content import SHOWN_TEXT_BYTES
 from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.sources.source_files import all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import Exported, chosen, described, place_of
+from pknd.transfer.exporting.layout import Exported, chosen, described
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
 from pknd.transfer.exporting.site.pages import Attachment, Entry, Pages
 
 FEED = "feed.xml"
 FEED_ENTRIES = 50
+_SVG = "image/svg+xml"
+_INLINE_BYTES = 8 * 1024 * 1024
+"""Of the drawings within one page."""
 _RENDER_SECONDS = 30.0
 """Longer than for the browser's page: here a text that was not rendered stays so."""
 
@@ -84,8 +90,9 @@ class SiteExport:
                 await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
             try:
                 for done, (cid, entry) in enumerate(self._entries.items(), 1):
-                    html = await self._content(cid, folder, renderer)
-                    await asyncio.to_thread(self._write_page, cid, html, folder, pages)
+                    text = await self._content(cid, folder)
+                    html = await _html(self._items[cid][0], text, renderer) if text else ""
+                    await asyncio.to_thread(self._write_page, cid, text, html, folder, pages)
                     yield Progress(done, len(self._entries), entry.title)
             finally:
                 await renderer.close()
@@ -94,18 +101,19 @@ class SiteExport:
 
     def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> Pages:
         sources = {source.item: source for source in all_sources(db)}
-        dates = {}
+        dates, links = {}, {}
         for held in chosen(db, self._request, self._view, now=self._env.now(), audience=PUBLIC):
             record = held.record
             # Of two current versions the newest comes first.
             if isinstance(record.body, Item) and record.item_id not in dates:
                 self._items[record.item_id] = described(held, sources.get(record.item_id)), record.body
+                links[record.item_id] = linked_ids(db, record)
                 dates[record.item_id] = record.time if record.dated is None else record.dated
         give_paths((one for one, _ in self._items.values()), folder.earlier)
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
             one, item = self._items[cid]
             self._entries[cid] = entry = self._entry(one, item, dates[cid])
-            for linked in item.links:
+            for linked in links[cid]:
                 self._backlinks.setdefault(linked, []).append(entry)
         return Pages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
 
@@ -123,8 +131,8 @@ class SiteExport:
         """A picture that a text shows is no entry of lists."""
         return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
 
-    async def _content(self, cid: Cid, folder: ExportFolder, renderer: Renderer) -> str:
-        """Write an item's file, or return its text as HTML that is not clean yet."""
+    async def _content(self, cid: Cid, folder: ExportFolder) -> str:
+        """Write an item's file, or return its text."""
         (one, item), entry = self._items[cid], self._entries[cid]
         if item.payload is None:
             return ""
@@ -141,17 +149,16 @@ class SiteExport:
             self._absent.missing.setdefault(one.row, FileNote(one.title, str(error)))
             entry.file = None
             return ""
-        if one.is_markdown:
-            return await renderer.markdown(text, one.title)
-        return text if one.media_type == "text/html" else as_written(text)
+        return text
 
-    def _write_page(self, cid: Cid, html: str, folder: ExportFolder, pages: Pages) -> None:
+    def _write_page(self, cid: Cid, written: str, html: str, folder: ExportFolder, pages: Pages) -> None:
         (one, item), entry = self._items[cid], self._entries[cid]
-        text = self._linked(cid, html, "../")
+        links = self._env.store.read_now(partial(self._links, one=one, text=written))
+        text = self._linked(html, links, "../")
         seen = visible_text(text)
         entry.words = " ".join(dict.fromkeys(seen.lower().split()))
         if html and one.is_markdown and item.page_sketch is None:
-            # The record's excerpt is Markdown source, unless it is of a bookmark's page.
+            # Earlier programs signed Markdown source as the excerpt.
             entry.excerpt = excerpt_of(seen, entry.title)
         page = pages.item(entry, text, self._backlinks.get(cid, ()))
         # A page without its text must not replace one that has it.
@@ -169,7 +176,7 @@ class SiteExport:
                     uri=did_key(one.author),
                     url=self._base + quote(entry.path),
                     summary="" if html else entry.excerpt,
-                    html=str(self._linked(cid, html, self._base)),
+                    html=str(self._linked(html, links, self._base)),
                     lang=entry.lang,
                     tags=entry.tags,
                     media=[AtomMedia(self._base + quote(file.path), file.media_type, file.size)]
@@ -178,25 +185,46 @@ class SiteExport:
                 )
             )
 
-    def _linked(self, cid: Cid, html: str, top: str) -> str:
+    def _links(self, db: sqlite3.Connection, one: Exported, text: str) -> Links:
+        held = get_row(db, one.row)
+        linked, targets = ((), {}) if held is None else links_in(db, held.record, text)
+        # The title of an item that is not in the site must not become the words of a link.
+        return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
+
+    def _linked(self, html: str, links: Links, top: str) -> str:
         """Clean a text. Its links lead to the site below `top`; those to other items become plain words."""
-        one, item = self._items[cid]
-        targets = [self._items[linked][0] for linked in item.links if linked in self._items]
-        names = Names()
-        for target in targets:
-            place = str(target.source) if one.source and target.source else f"/{target.name or target.title}"
-            names.call(names.add(place), [target.title, *target.aliases])
+        room = _INLINE_BYTES
+
+        def meant(href: str) -> Cid | None:
+            cid = named_item(f"pkn:{links.item(href)}")
+            return cid if cid in self._entries else None
 
         def find(href: str) -> str | None:
-            meant = named_item(href)
-            if meant is None and (number := names.find(href, place_of(one))) is not None:
-                meant = targets[number].item
-            if meant is None or (entry := self._entries.get(meant)) is None:
+            if (cid := meant(href)) is None:
                 return None
+            entry = self._entries[cid]
             is_picture = entry.file is not None and entry.file.media_type.startswith("image/")
             return top + quote(entry.file.path if entry.file and is_picture else entry.path)
 
-        return cleaned(html, find, content="")
+        def content(href: str) -> str | None:
+            nonlocal room
+            if (cid := meant(href)) is None or (file := self._entries[cid].file) is None:
+                return None
+            if file.media_type == _SVG and not file.path.endswith(".svg") and file.size <= room:
+                room -= file.size
+                return self._inline_svg(self._items[cid][1])
+            return top + quote(file.path)
+
+        return cleaned(links.in_place(html), find, content)
+
+    def _inline_svg(self, item: Item) -> str | None:
+        """Put a drawing of another person into the page. As a file of the site it could run scripts."""
+        try:
+            data = b"" if item.payload is None else b"".join(pieces(self._env.store, item.payload))
+        except (LookupError, BadManifest, BadChunk, OriginalChanged):
+            # The summary names it when its own page is written.
+            return None
+        return f"data:{_SVG};base64,{b64encode(data).decode()}"
 
     def _write_lists(self, folder: ExportFolder, pages: Pages) -> None:
         view, base, now = self._view, self._base, self._env.now()
@@ -205,6 +233,13 @@ class SiteExport:
         folder.write(FEED, None, atom_text(feed, now=now), time=now)
         for path, content in pages.others():
             folder.write(path, None, content, time=now)
+
+
+async def _html(one: Exported, text: str, renderer: Renderer) -> str:
+    """Render a text as HTML that is not clean yet."""
+    if one.is_markdown:
+        return await renderer.markdown(text, one.title)
+    return text if one.media_type == "text/html" else as_written(text)
 
 
 def _site_folder(path: str, copies: LastCopies) -> ExportFolder:

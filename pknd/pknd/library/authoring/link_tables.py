@@ -1,0 +1,182 @@
+"""The table of a record that says which item each link means: reading it, and writing the next one."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.bodies import write_body
+from pkn_protocol.records.cbor import encode
+from pkn_protocol.records.ids import Cid, short_id
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.targets import (
+    HANDLE_BYTES,
+    ITSELF,
+    NOWHERE,
+    TRUNCATED,
+    link_key,
+    pack_targets,
+    unpack_targets,
+)
+from pknd.formats.capture.links import links_of
+from pknd.library.authoring.link_guesses import guessed, path_in
+from pknd.library.authoring.link_targets import PublishedNames, local_hrefs, named_item
+from pknd.library.authoring.names import Names
+from pknd.storage.store.records.links import linked_ids, target_item
+from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
+from pknd.storage.store.sources.source_files import path_of, source_at
+
+Targets = Mapping[str, bytes]
+"""For each link as it is written: an item's id, or a target as the table has it."""
+
+_ENVELOPE_BYTES = 1280
+"""Of a record beside its body: keys, signature, audience, times, and 16 replaced versions."""
+_MOST_NEIGHBOURS = 5000
+"""Items that are tried by name for a text with more links than its record holds."""
+
+
+def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, Cid]:
+    """Find the items that the links in a record's text mean."""
+    if not isinstance(item := record.body, Item) or not (item.links or item.targets or record.replaces):
+        return {}
+    hrefs = local_hrefs(links_of(text))
+    found = _for_any_reader(db, record, hrefs)
+    table = _table(db, record) if hrefs else {}
+    if unstated := [href for href in hrefs if link_key(href) not in table and named_item(href) is None]:
+        is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
+        if is_full:
+            found = guessed(unstated, _neighbours(db, record), in_order=False) | found
+        if not table:
+            found |= _by_own_files(db, record, unstated)
+    return {href: found[href] for href in hrefs if href in found}
+
+
+def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
+    """Tell whether a new version would give readers a link that they lack now."""
+    table = _table(db, record)
+    doubted = [
+        href
+        for href, target in wanted.items()
+        if _is_id(target)
+        and table.get(key := link_key(href)) != _short(target)
+        and (key in table or TRUNCATED not in table)
+    ]
+    found = _for_any_reader(db, record, list(wanted)) if doubted else {}
+    return any(found.get(href) != wanted[href] for href in doubted)
+
+
+def next_targets(
+    db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
+) -> Targets:
+    """Find the targets for a new text: among the files around `path`, else as in the versions `before`."""
+    found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
+    if path is not None and len(found) < len(hrefs):
+        files = PublishedNames(db, path)
+        found |= {href: item for href in hrefs if (item := files.find(href, path))}
+    for cid in before:
+        if len(found) < len(hrefs) and (held := get(db, cid)) is not None:
+            # Entries stay also where this machine does not hold their items.
+            table = _table(db, held.record)
+            kept = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
+            found = {**kept, **_for_any_reader(db, held.record, hrefs), **found}
+    # A text from the browser may call its uploads by name. They are no items yet, so readers match them.
+    return {href: found.get(href, NOWHERE) for href in hrefs if href in found or path is not None}
+
+
+def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
+    """Add links and their table to the finished body of a version of `item`."""
+    ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
+    body = replace(body, links=tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS])
+    if item is None and not body.links and set(targets.values()) <= {NOWHERE}:
+        return body
+    # Readers find by name what has no room, so equal names come first.
+    name = {href: path_in(href)[-1] for href in targets if named_item(href) not in body.links}
+    count = Counter(name.values())
+    table: dict[bytes, bytes] = {}
+    for href in sorted(name, key=lambda href: (targets[href] == NOWHERE, count[name[href]] == 1)):
+        table.setdefault(link_key(href), ITSELF if targets[href] == item else _short(targets[href]))
+    room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode(write_body(body)))
+    return replace(body, targets=pack_targets(table, room) if table else None)
+
+
+def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
+    """Find the handle that the next version of an item repeats."""
+    row = db.execute(
+        "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
+        " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
+        (item,),
+    ).fetchone()
+    return None if row is None else bytes(row[0])
+
+
+def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
+    """Read the current versions of those items that are held."""
+    newest = "SELECT block FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 1"
+    rows = ((cid, db.execute(newest, (cid,)).fetchone()) for cid in ids)
+    return {cid: body for cid, row in rows if row and isinstance(body := decoded(row[0]).body, Item)}
+
+
+def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    table = _table(db, record) if hrefs else {}
+    found: dict[str, Cid | None] = {}
+    for href in hrefs:
+        if (item := named_item(href)) is not None:
+            found[href] = item
+        elif (target := table.get(link_key(href))) is not None:
+            found[href] = target_item(db, record, target)
+    if unstated := [href for href in hrefs if href not in found]:
+        stated = {path_in(href): item for href, item in found.items()}
+        guesses = guessed(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
+        if isinstance(record.body, Item) and record.body.name:
+            stated.setdefault(path_in(record.body.name), record.item_id)
+        found |= {href: stated.get(path_in(href), guesses.get(href)) for href in unstated}
+    return {href: item for href, item in found.items() if item is not None}
+
+
+def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
+    """Read a version's table. An edit by an earlier program has none, and inherits it."""
+    packed = record.body.targets if isinstance(record.body, Item) else None
+    if packed is None and record.replaces:
+        earlier = (
+            one.record.body
+            for one in versions(db, record.item_id)
+            if one.shown and (one.record.time <= record.time or one.record.id in record.replaces)
+        )
+        packed = next((one.targets for one in earlier if isinstance(one, Item) and one.targets), None)
+    return unpack_targets(packed)
+
+
+def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    """Match links to the linked items by the files that they came from, which only the author knows."""
+    place = path_of(db, record.item_id)
+    if place is None:
+        return {}
+    names, ids = Names(), []
+    for cid in linked_ids(db, record):
+        if (path := path_of(db, cid)) and (source := source_at(db, path)):
+            names.call(names.add(str(path)), source.file.names)
+            ids.append(cid)
+    return {href: ids[number] for href in hrefs if (number := names.find(href, str(place))) is not None}
+
+
+def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
+    """Read the items that the first author wrote for the same readers at about the same time."""
+    first = versions(db, record.item_id)[-1].record
+    rows = db.execute(
+        f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
+        " ORDER BY abs(time - ?) LIMIT ?",
+        (first.author, record.audience, first.time, _MOST_NEIGHBOURS),
+    )
+    return current_items(db, [Cid(cid) for (cid,) in rows])
+
+
+def _is_id(target: bytes) -> bool:
+    return len(target) > HANDLE_BYTES
+
+
+def _short(target: bytes) -> bytes:
+    return short_id(Cid(target)) if _is_id(target) else target
