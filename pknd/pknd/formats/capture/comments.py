@@ -38,6 +38,8 @@ _BLOCK_END = rf"{_BLANK_LINE}|\n[ \t>]*(?:{_BULLET}|#+ |<!--|%%|```|~~~)"
 _LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
 # "100%%" and "%d%%" are percent signs of format strings.
 _AMOUNT = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
+_MOST_READINGS = 8
+"""Bounds the search for the ends of comments, since texts of peers are scanned too."""
 _NEAR_CHARS = 80
 """Longer than a margin or an amount. It keeps the time for a very long line linear."""
 
@@ -88,6 +90,7 @@ class _Scanner:
 
     def __init__(self, text: str) -> None:
         self._text = text
+        self._budget = _MOST_READINGS * len(text)
         self._places: dict[str, list[int]] = {}
         self._ticks: dict[int, list[int]] = defaultdict(list)
         for run in re.finditer("`+", text):
@@ -138,8 +141,12 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the next `%%` outside code."""
-        while token := _TOKEN.search(self._text, at, limit):
+        """Find the next `%%` outside code; in a text that is made to be slow, the next of all."""
+        while self._budget > 0:
+            token = _TOKEN.search(self._text, at, limit)
+            self._budget -= max(0, (limit if token is None else token.end()) - at)
+            if token is None:
+                return None
             if token["percents"]:
                 return token.start()
             if token[0] == "\\%":
@@ -148,8 +155,10 @@ class _Scanner:
             # A backtick within a word is an apostrophe.
             is_code = token["fence"] or (token["ticks"] and not self._text[token.start() - 1].isalnum())
             end = self._code_end(token) if is_code else token.end()
+            self._budget -= end - token.end()
             at = token.end() if token["fence"] and end == len(self._text) else end
-        return None
+        end = self._next(_PERCENTS, at)
+        return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
         """Find the end of the code that a token begins, or of the token if it begins none."""
