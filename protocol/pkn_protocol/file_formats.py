@@ -9,14 +9,17 @@ from typing import NamedTuple
 
 
 class FileFormat(NamedTuple):
-    """A format with its suffixes, the usual one first."""
+    """A format with its suffixes, the usual one first. `begins` is a pattern for the first bytes of a document."""
 
     media_type: str
     suffixes: tuple[str, ...]
     reader: str
+    begins: bytes = b""
 
 
 PDF = "application/pdf"
+_ZIP = rb"PK\x03\x04"
+_ZIP_OR_LOCKED = _ZIP + rb"|\xd0\xcf\x11\xe0"
 _OFFICE = "application/vnd.openxmlformats-officedocument."
 _OPEN = "application/vnd.oasis.opendocument."
 
@@ -39,20 +42,22 @@ DATA = (
 )
 """Texts that are searched as they are."""
 DOCUMENTS = (
-    FileFormat(PDF, (".pdf",), "pdf:read_pdf"),
-    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "office:read_docx"),
-    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "office:read_pptx"),
-    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "office:read_xlsx"),
-    FileFormat(_OPEN + "text", (".odt",), "open_document:read_open_document"),
-    FileFormat(_OPEN + "presentation", (".odp",), "open_document:read_open_document"),
-    FileFormat(_OPEN + "spreadsheet", (".ods",), "open_document:read_open_document"),
-    FileFormat("application/epub+zip", (".epub",), "epub:read_epub"),
-    FileFormat("application/rtf", (".rtf",), "rtf:read_rtf"),
-    FileFormat("message/rfc822", (".eml",), "mail:read_mail"),
-    FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook"),
+    FileFormat(PDF, (".pdf",), "pdf:read_pdf", rb"(?s).{0,1024}%PDF-"),
+    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "office:read_docx", _ZIP_OR_LOCKED),
+    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "office:read_pptx", _ZIP_OR_LOCKED),
+    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "office:read_xlsx", _ZIP_OR_LOCKED),
+    FileFormat(_OPEN + "text", (".odt",), "open_document:read_open_document", _ZIP),
+    FileFormat(_OPEN + "presentation", (".odp",), "open_document:read_open_document", _ZIP),
+    FileFormat(_OPEN + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP),
+    FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP),
+    FileFormat("application/rtf", (".rtf",), "rtf:read_rtf", rb"\{\\rtf"),
+    FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
+    FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook", rb"\{"),
 )
 """Files whose text must be extracted. The reader is a function in `pknd.formats.media.documents`. No type
 here may be that of a text, since peers compare the sketch of a text with its bytes."""
+ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
+"""Documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
 """Documents without a reader. Users expect their words to be found, so they are told."""
 
@@ -73,6 +78,19 @@ def suffix_of(name: str) -> str:
 def text_format(name: str) -> FileFormat:
     """Find the format of a text file. A name without a suffix means prose, an unknown suffix code."""
     return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _CODE)
+
+
+def document_format(media_type: str, name: str | None) -> FileFormat | None:
+    """Find the format of a stored document; None for other contents.
+
+    The name counts too: earlier releases typed mails and notebooks as plain text, and guessed at zip files.
+    """
+    typed, named = DOCUMENT_BY_TYPE.get(media_type), DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
+    if named is None or (typed is not None and not typed.begins.startswith(_ZIP)):
+        return typed
+    if media_type == "text/plain":
+        return named if named.media_type in ONCE_PLAIN_TEXT else None
+    return named if media_type.startswith("application/") else None
 
 
 def note_suffixes(*readers: str) -> tuple[str, ...]:

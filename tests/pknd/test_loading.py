@@ -16,7 +16,17 @@ from tests.pknd.formats.http_client.site import certificate
 
 ON_DEMAND = {
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),
-    *("PIL", "pypdf", "tinytag", "chardet", "pathspec", "watchfiles", "async_upnp_client", "rich", "segno"),
+    *(
+        "PIL",
+        "pypdfium2",
+        "tinytag",
+        "chardet",
+        "pathspec",
+        "watchfiles",
+        "async_upnp_client",
+        "rich",
+        "segno",
+    ),
 }
 
 

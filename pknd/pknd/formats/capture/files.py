@@ -27,6 +27,7 @@ from pknd.formats.capture.markdown import capture_markdown
 from pknd.formats.capture.media import (
     HEAD_BYTES,
     PLAIN_BYTES,
+    document_type,
     has_signature,
     is_text,
     may_be_text,
@@ -85,6 +86,13 @@ def _capture(path: Path, file: IO[bytes], size: int) -> Captured:
     whole = len(head) >= size
     if whole and (address := address_in(path.name, head)) is not None:
         return _capture_address(path, address)
+    if (kind := document_type(head, path.name)) is not None:
+        name = file_name(path)
+        document = Captured(ItemKind.FILE, name, kind, name=name)
+        if size > REFERENCE_ABOVE_BYTES:
+            return replace(document, path=path, size=size)
+        data = head + file.read(REFERENCE_ABOVE_BYTES)
+        return replace(document, data=data, size=len(data))
     if is_text(head, whole=whole):
         rest = b"" if whole else file.read(max(REFERENCE_ABOVE_BYTES, ANALYSED_TEXT_BYTES) - len(head))
         return capture_text(path, head + rest, size)

@@ -49,6 +49,11 @@ def visible_text(source: str) -> str:
     return "\n".join(part for part in (title, text) if part)
 
 
+def body_text(source: str) -> str:
+    """Return the visible text of a page without its title."""
+    return _read(source)[1]
+
+
 def seen_text(source: str, media_type: str) -> str:
     """Return the text that a reader sees, which is also the text that is searched."""
     return visible_text(source) if media_type.partition(";")[0].strip() == "text/html" else source

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import codecs
+import re
 from pathlib import PurePath
 
 import puremagic
 
-from pkn_protocol.file_formats import text_format
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, DOCUMENT_BY_TYPE, suffix_of, text_format
 
 # Enough for every signature, and for telling text from bytes.
 HEAD_BYTES = 64 * 1024
@@ -18,6 +19,13 @@ _WRITTEN_IN_ASCII = (
     (b"%!PS", "application/postscript"),
     (b"{\\rtf", "application/rtf"),
 )
+# puremagic trusts these only together with the right suffix.
+_SHORT_SIGNATURES = (
+    (rb"\xff\xd8\xff", "image/jpeg"),
+    (rb"BM.{4}\0{4}", "image/bmp"),
+    (rb"ID3[\2-\4]\0", "audio/mpeg"),
+)
+_OFFICE_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
 _TEXT_CONTROLS = frozenset(b"\t\n\f\r\x1b")
 _UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
@@ -66,16 +74,46 @@ def text_type(name: str) -> str:
     return text_format(name).media_type
 
 
+def document_type(head: bytes, name: str) -> str | None:
+    """Return the media type of a document whose first bytes fit its suffix."""
+    kind = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
+    if kind is None or not re.match(kind.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()):
+        return None
+    return kind.media_type
+
+
+def _zip_type(head: bytes) -> str:
+    """Tell a zipped document without its suffix by its first entries."""
+    for kind in DOCUMENT_BY_TYPE:
+        if b"mimetype" + kind.encode() in head[:256]:
+            return kind
+    for entry, suffix in _OFFICE_ENTRIES.items():
+        if entry in head:
+            return DOCUMENT_BY_SUFFIX[suffix].media_type
+    return "application/zip"
+
+
 def media_type(head: bytes, name: str, *, whole: bool) -> str:
     """The media type of a file that begins with `head`, RFC 6838 form.
 
     Text is what decodes as UTF-8 without NUL; its kind comes from the suffix. Anything else is told by
     its signature, and PLAIN_BYTES where there is none that is known.
     """
+    if (known := document_type(head, name)) is not None:
+        return known
     if is_text(head, whole=whole):
         return text_type(name)
     if (known := _ascii_format(head)) is not None:
         return known
+    known = _by_signature(head, name)
+    if known in DOCUMENT_BY_TYPE and head.startswith(b"PK"):
+        return _zip_type(head)
+    if known == PLAIN_BYTES:
+        return next((kind for mark, kind in _SHORT_SIGNATURES if re.match(mark, head, re.DOTALL)), known)
+    return known
+
+
+def _by_signature(head: bytes, name: str) -> str:
     try:
         # The suffix alone: puremagic 2 opens a file of the given name.
         matches = puremagic.magic_string(head, filename=PurePath(name).suffix)

@@ -1,17 +1,34 @@
-"""Facts that a picture, a recording, a film or a PDF states about itself."""
+"""Facts that a picture, a recording, a film or a document states about itself."""
 
 from __future__ import annotations
 
 import json
 from dataclasses import asdict
+from enum import StrEnum
 
 from pkn_protocol.values import value_class
+
+
+class Problem(StrEnum):
+    """Reason why the text of a document is missing, wholly or in part."""
+
+    SCAN = "it has only pictures, as a scan does"
+    EMPTY = "it has no text"
+    ENCRYPTED = "it is encrypted"
+    DAMAGED = "it is damaged"
+    TOO_LARGE = "it exceeds the limits of size or time for reading"
+    FORMAT = "pkn has no reader for its format"
+    READER = "the reader failed on it"
+
+    def note(self, *, has_text: bool) -> str:
+        """Word the consequence and the reason."""
+        return f"{'only part of its text is' if has_text else 'its words are not'} searched: {self}"
 
 
 @value_class
 class Facts:
     """`width` and `height` in pixels, as it is shown; `text` is all that can be read in it; `cover`: a
-    recording has a picture."""
+    recording has a picture. `dated` in ms since 1970."""
 
     title: str = ""
     width: int | None = None
@@ -20,10 +37,12 @@ class Facts:
     pages: int | None = None
     text: str = ""
     cover: bool = False
+    dated: int | None = None
+    problem: Problem | None = None
 
 
 def packed(facts: Facts) -> bytes:
-    return json.dumps(asdict(facts)).encode("utf-8", "replace")
+    return json.dumps(asdict(facts), ensure_ascii=False).encode("utf-8", "replace")
 
 
 def unpacked(data: bytes) -> Facts:
@@ -35,7 +54,7 @@ def unpacked(data: bytes) -> Facts:
     given = json.loads(data)
     if not isinstance(given, dict) or given.keys() != asdict(Facts()).keys():
         raise ValueError("these are no facts")
-    numbers = (given["width"], given["height"], given["duration_ms"], given["pages"])
+    numbers = (given["width"], given["height"], given["duration_ms"], given["pages"], given["dated"])
     for number in numbers:
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
@@ -45,4 +64,8 @@ def unpacked(data: bytes) -> Facts:
         or type(given["cover"]) is not bool
     ):
         raise ValueError("title and text are texts, and cover is true or false")
+    # Lone surrogates raise a ValueError here, and not later in the store.
+    (given["title"] + given["text"]).encode()
+    if given["problem"] is not None:
+        given["problem"] = Problem(given["problem"])
     return Facts(**given)

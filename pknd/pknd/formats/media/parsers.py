@@ -2,51 +2,42 @@
 
 from __future__ import annotations
 
-import codecs
 import io
-import re
 import struct
-import time
 import warnings
 from contextlib import suppress
-from encodings.aliases import aliases
 from typing import BinaryIO
 
 from PIL import AvifImagePlugin, Image, ImageOps
-from pypdf import PdfReader
-from tinytag import TinyTag
+from tinytag import TinyTag, TinyTagException
 
+from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, DOCUMENTS, PDF
 from pknd.formats.capture.boxes import Box, boxes, is_boxes
 from pknd.formats.capture.changes import BadFormat, Read
+from pknd.formats.media.documents.extraction import document_facts, reader_of
+from pknd.formats.media.documents.pdf import page_count
 from pknd.formats.media.facts import Facts, packed
 from pknd.formats.media.matroska import matroska_facts
 
-_TEXT_CHARS = 4 * 1024 * 1024
-_TEXT_SECONDS = 8.0
-"""Of a long book the first some hundred pages are read."""
-_WHOLE_BYTES = 64 * 1024 * 1024
-_HYPHENED = re.compile(r"(\w)[-\u00ad]\n(?=[^\W\d_])")
 _TURNED = 5
 """From this orientation on width and height are exchanged."""
-_NO_TITLE = re.compile(
-    r"(?i)^(untitled|microsoft word - .*|.*\.(docx?|pdf|tex|dvi|indd|odt|pptx?|xlsx?|rtf|qxd))$"
-)
 _QUALITY = 80
 
 # Nothing can be loaded later: the process opens no file once it has begun.
 Image.init()
 # Nor can it begin threads.
 AvifImagePlugin.DEFAULT_MAX_THREADS = 1
-for _name in set(aliases.values()):
-    with suppress(LookupError):
-        codecs.lookup(_name)
+for _kind in DOCUMENTS:
+    reader_of(_kind)
 warnings.simplefilter("ignore")
 
 
 def facts_of(file: BinaryIO, media_type: str, size: int, *, text: bool) -> bytes:
     """Read what a file says of itself; `text`: also all that one can read in it."""
-    if media_type == "application/pdf":
-        return packed(_pdf(file, size, text=text))
+    if (kind := DOCUMENT_BY_TYPE.get(media_type)) is not None:
+        if text:
+            return packed(document_facts(kind, file))
+        return packed(Facts(pages=page_count(file) if media_type == PDF else None))
     if media_type.startswith("image/"):
         return packed(_picture(file, size))
     return packed(_recording(file, size))
@@ -94,7 +85,8 @@ def _recording(file: BinaryIO, size: int) -> Facts:
     if is_boxes(head):
         width, height, duration = _film(read, size)
     title, cover = "", False
-    with suppress(Exception):
+    # A recording without readable tags still plays, and is called by its file name.
+    with suppress(TinyTagException):
         file.seek(0)
         tag = TinyTag.get(file_obj=file, image=True)
         cover = tag.images.any is not None
@@ -102,27 +94,6 @@ def _recording(file: BinaryIO, size: int) -> Facts:
         if duration is None and tag.duration:
             duration = round(tag.duration * 1000)
     return Facts(title=title, width=width, height=height, duration_ms=duration, cover=cover)
-
-
-def _pdf(file: BinaryIO, size: int, *, text: bool) -> Facts:
-    until = time.monotonic() + _TEXT_SECONDS
-    whole = io.BytesIO(file.read(size)) if size <= _WHOLE_BYTES else file
-    reader = PdfReader(whole)
-    if reader.is_encrypted and not reader.decrypt(""):
-        return Facts()
-    title = ""
-    with suppress(Exception):
-        title = " ".join(str((reader.metadata and reader.metadata.title) or "").split())
-    parts: list[str] = []
-    chars = 0
-    for page in reader.pages if text else ():
-        with suppress(Exception):
-            parts.append(_HYPHENED.sub(r"\1", page.extract_text()).strip())
-            chars += len(parts[-1])
-        if chars > _TEXT_CHARS or time.monotonic() > until:
-            break
-    found = "\n\n".join(filter(None, parts))[:_TEXT_CHARS]
-    return Facts("" if _NO_TITLE.match(title) else title, pages=len(reader.pages), text=found)
 
 
 def _reader(file: BinaryIO) -> Read:

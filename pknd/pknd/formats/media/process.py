@@ -1,4 +1,4 @@
-"""A process that reads pictures, recordings, films and PDFs: `python -m pknd.formats.media.process`.
+"""A process that reads pictures, recordings, films and documents: `python -m pknd.formats.media.process`.
 
 With the argument `feeds` or `articles` it reads feeds or web pages instead, by other libraries.
 
@@ -8,7 +8,7 @@ socket: its limit of open files is zero. It has at most 512 MiB and 20 seconds a
 
 A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon asks (`A`, JSON) for
 `facts` or a `small` picture. The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and
-gets them (`B`), until it is done (`D`).
+gets them (`B`), until it is done (`D`). It reports failures for the log (`F`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ import sys
 from collections.abc import Callable
 from typing import IO, Any, BinaryIO
 
-ASK, READ, BYTES, DONE = b"A", b"R", b"B", b"D"
+from pknd.formats.media.preloading import import_eagerly, preload
+
+ASK, READ, BYTES, DONE, FAILED = b"A", b"R", b"B", b"D", b"F"
 HEAD = struct.Struct(">cI")
 PART = struct.Struct(">QI")
 MEMORY_BYTES = 512 * 1024 * 1024
@@ -87,7 +89,9 @@ class _Far(io.RawIOBase):
 
 def serve(requests: BinaryIO, replies: BinaryIO, formats: str = "media") -> None:
     """Answer until there is nothing more."""
+    import_eagerly()
     answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
+    preload(lambda name: send(replies, FAILED, f"late import of {name}".encode()))
     _confine()
     while True:
         _, data = receive(requests)
@@ -97,10 +101,10 @@ def serve(requests: BinaryIO, replies: BinaryIO, formats: str = "media") -> None
         file = io.BufferedReader(_Far(requests, replies, asked["size"]), _BUFFER_BYTES)
         try:
             answer = answered[asked["do"]](file, asked)
-        except EOFError:
-            raise
         # The libraries raise whatever a damaged file makes them raise.
-        except Exception:
+        except Exception as error:
+            # Not its message, which may quote a private file.
+            send(replies, FAILED, type(error).__name__.encode())
             answer = b""
         signal.alarm(0)
         send(replies, DONE, answer)
@@ -154,5 +158,5 @@ def _confine() -> None:
 if __name__ == "__main__":
     try:
         serve(sys.stdin.buffer, sys.stdout.buffer, *sys.argv[1:])
-    except EOFError:
+    except (EOFError, BrokenPipeError):
         sys.exit(0)

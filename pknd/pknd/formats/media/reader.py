@@ -11,9 +11,21 @@ from collections.abc import Callable, Sequence
 from typing import IO
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
-from pknd.formats.media.facts import Facts, unpacked
-from pknd.formats.media.process import ASK, BYTES, DONE, HEAD, MOST_READ_BYTES, PART, READ, SECONDS, send
+from pknd.formats.media.facts import Facts, Problem, unpacked
+from pknd.formats.media.process import (
+    ASK,
+    BYTES,
+    DONE,
+    FAILED,
+    HEAD,
+    MOST_READ_BYTES,
+    PART,
+    READ,
+    SECONDS,
+    send,
+)
 
 Read = Callable[[int, int], bytes]
 """Reads so many bytes from a place on, fewer at the end."""
@@ -22,12 +34,14 @@ IDLE_SECONDS = 30
 _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
 _MOST_ANSWER_BYTES = 32 * 1024 * 1024
+_MOST_FAILURES = 5
+"""Lines in the log for one file."""
 _KINDS = ("image/", "audio/", "video/")
-_OTHERS = frozenset({"application/pdf", "application/ogg"})
+_OTHERS = frozenset({PDF, "application/ogg"})
 
 
 def is_medium(media_type: str) -> bool:
-    """Whether there is something to read in a file of this type."""
+    """Tell whether a file of this type states a size, a duration or a number of pages."""
     return (media_type.startswith(_KINDS) and media_type != "image/svg+xml") or media_type in _OTHERS
 
 
@@ -67,6 +81,10 @@ class MediaReader:
             return unpacked(answer)
         except ValueError:
             return None
+
+    def document(self, kind: FileFormat, read: Read, size: int) -> Facts:
+        """Read the text, title and date of a document, or the reason why that fails. Blocking, for a thread."""
+        return self.facts(kind.media_type, read, size) or Facts(problem=Problem.READER)
 
     def small_picture(self, media_type: str, read: Read, size: int, *, most: int) -> bytes | None:
         """Make a small JPEG of a picture or a cover; None where there is none. Blocking, for a thread."""
@@ -175,7 +193,7 @@ class _Ended(Exception):
 
 def _exchange(process: subprocess.Popen[bytes], request: dict[str, object], read: Read, size: int) -> bytes:
     """Ask, and give the process the parts of the file that it wants."""
-    has_read = False
+    has_read, failures = False, 0
     if process.stdin is None or process.stdout is None:
         raise _Ended(has_read=True)
     try:
@@ -184,6 +202,11 @@ def _exchange(process: subprocess.Popen[bytes], request: dict[str, object], read
             letter, data = _received(process.stdout)
             if letter == DONE:
                 return data
+            if letter == FAILED:
+                if (failures := failures + 1) <= _MOST_FAILURES:
+                    why = data[:100].decode("ascii", "replace")
+                    log.event("media.failed", LogLevel.INFO, type=str(request.get("type")), why=why)
+                continue
             if letter != READ or len(data) != PART.size:
                 raise _Ended(has_read=True)
             has_read = True

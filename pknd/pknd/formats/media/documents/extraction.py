@@ -1,0 +1,111 @@
+"""Extraction of a document's text, title and date within limits, with the reason for missing text."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable
+from importlib import import_module
+from typing import BinaryIO
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, FileFormat, suffix_of
+from pknd.formats.media.facts import Facts, Problem
+
+TEXT_CHARS = 4 * 1024 * 1024
+"""Some 1,500 pages."""
+WHOLE_BYTES = 64 * 1024 * 1024
+"""Largest file that is parsed in memory."""
+_SECONDS = 16.0
+"""Leaves time to answer before the alarm ends the process."""
+_TITLE_CHARS = 300
+_DATES_MS = range(315_619_200_000, 2**42)
+"""Programs write the first day of 1601, 1970 or 1980 for an unknown date."""
+_PLACEHOLDER = re.compile(
+    r"(?i)[\W\d_]*|microsoft \w+ - .*|(?:[a-z]:\\|\\\\|file:/|about:blank).*|[(\[<]?(?:"
+    r"(?:untitled|unnamed|new|blank|word|pdf|powerpoint|scanned)[ -]"
+    r"(?:document|presentation|präsentation|spreadsheet|image)|présentation powerpoint"
+    r"|presentación de powerpoint|untitled|unknown|unspecified|anonymous|none|null|default|no (?:title|subject)"
+    r"|(?:document )?title|do[ck]ument|presentation|slide|folie|(?:work)?book|sheet|layout|print|scan"
+    r"|unbenannt|ohne titel|sans titre|sin título|senza titolo|без названия|无标题|無題"
+    r")[ _-]?\d{0,3}[)\]>]?"
+)
+_SOURCES = {*DOCUMENT_BY_SUFFIX, *UNREAD_SUFFIXES, ".tex", ".dvi", ".indd", ".qxd", ".ps", ".tmp"}
+_UNSEEN = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufffe\uffff]")
+
+
+class Unreadable(Exception):
+    """A reader cannot go on."""
+
+    def __init__(self, problem: Problem) -> None:
+        super().__init__(problem)
+        self.problem = problem
+
+
+class Extraction:
+    """The findings of a reader so far. They count even if the reader then fails."""
+
+    def __init__(self) -> None:
+        self.title = ""
+        self.dated: int | None = None
+        self.pages: int | None = None
+        self.problem: Problem | None = None
+        self.lines: list[str] = []
+        self._chars = 0
+        self._until = time.monotonic() + _SECONDS
+
+    def offer_title(self, title: str) -> None:
+        """Take the first title that is neither a program's placeholder nor a file name."""
+        title = " ".join(_UNSEEN.sub("", title).split())
+        if self.title or len(title) > _TITLE_CHARS:
+            return
+        if not _PLACEHOLDER.fullmatch(title) and suffix_of(title) not in _SOURCES:
+            self.title = title
+
+    def offer_date(self, moment: int | None) -> None:
+        """Take the first plausible date, in ms since 1970."""
+        if self.dated is None and moment is not None and moment in _DATES_MS:
+            self.dated = moment
+
+    def add(self, text: str) -> None:
+        """Add a paragraph. Raises Unreadable at a limit."""
+        if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
+            self.lines.append("\n".join(text.splitlines()))
+            self._chars += len(text) + 2
+        if self._chars > TEXT_CHARS or time.monotonic() > self._until:
+            raise Unreadable(Problem.TOO_LARGE)
+
+    def read(self, kind: FileFormat, file: BinaryIO) -> None:
+        """Add a document, and note why its reader stopped early."""
+        try:
+            reader_of(kind)(file, self)
+        except Unreadable as error:
+            self.problem = error.problem
+        except MemoryError:
+            self.problem = Problem.TOO_LARGE
+        except ImportError:
+            self.problem = Problem.READER
+        except Exception:  # the libraries raise whatever a damaged file makes them raise
+            self.problem = Problem.DAMAGED
+
+
+def reader_of(kind: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
+    """Load the reader that the table names."""
+    module, _, name = kind.reader.partition(":")
+    reader: Callable[[BinaryIO, Extraction], None] = getattr(import_module(f"{__package__}.{module}"), name)
+    return reader
+
+
+def document_facts(kind: FileFormat, file: BinaryIO) -> Facts:
+    found = Extraction()
+    found.read(kind, file)
+    text = "\n\n".join(found.lines)[:TEXT_CHARS]
+    problem = found.problem or (None if text else Problem.EMPTY)
+    return Facts(found.title, pages=found.pages, text=text, dated=found.dated, problem=problem)
+
+
+def whole(file: BinaryIO) -> bytes:
+    """Read all of a file. Raises Unreadable for a large one."""
+    data = file.read(WHOLE_BYTES + 1)
+    if len(data) > WHOLE_BYTES:
+        raise Unreadable(Problem.TOO_LARGE)
+    return data
