@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 
 class FileFormat(NamedTuple):
-    """A format with its suffixes, the usual one first. `begins` is a pattern for the first bytes of a document."""
+    """A format with its suffixes, the usual one first. `begins` matches the first bytes of a document."""
 
     media_type: str
     suffixes: tuple[str, ...]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 
+from pkn_protocol.file_formats import document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
@@ -36,6 +37,9 @@ def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
     """The stems that an item is called by, each with its `Name`. `title`: as in `IndexedText`."""
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
+    if item.name and item.payload is not None and document_format(item.payload.type, item.name):
+        # People know a document by its file name, whatever title it states.
+        names.update(dict.fromkeys(whole_stems(item.name.rsplit(".", 1)[0], lang), int(Name.TAG)))
     analysed, whole = title or both_stems(item.title, lang)
     kind = _SHORT_TITLES.get(len(set(analysed)), Name.TITLE)
     names.update(dict.fromkeys(whole, int(kind)))

@@ -20,10 +20,6 @@ class Problem(StrEnum):
     FORMAT = "pkn has no reader for its format"
     READER = "the reader failed on it"
 
-    def note(self, *, has_text: bool) -> str:
-        """Word the consequence and the reason."""
-        return f"{'only part of its text is' if has_text else 'its words are not'} searched: {self}"
-
 
 @value_class
 class Facts:
@@ -39,6 +35,12 @@ class Facts:
     cover: bool = False
     dated: int | None = None
     problem: Problem | None = None
+
+    @property
+    def missing_text(self) -> str | None:
+        """Tell the user what is missing, and why."""
+        missing = "only part of its text is searched" if self.text else "its words are not searched"
+        return None if self.problem is None else f"{missing}: {self.problem}"
 
 
 def packed(facts: Facts) -> bytes:

@@ -8,6 +8,7 @@ import gc
 import pkgutil
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from importlib import import_module
 from importlib.util import resolve_name
 from types import CodeType, FunctionType
@@ -54,7 +55,17 @@ def preload(missed: Callable[[str], None]) -> None:
         functions = {one for one in gc.get_objects() if type(one) is FunctionType} - seen
         seen |= functions
         wanted = {name for one in functions for name in _late_imports(one)} - sys.modules.keys() - absent
+    _fill_caches()
     sys.meta_path.insert(0, _NoMoreImports(absent, missed))
+
+
+def _fill_caches() -> None:
+    """Let chardet read its tables, which it does on first use, in cached functions without arguments."""
+    for name, module in list(sys.modules.items()):
+        for one in list(vars(module).values()) if name.startswith("chardet.") else ():
+            if hasattr(one, "cache_info"):
+                with suppress(TypeError):
+                    one()
 
 
 class _NoMoreImports:

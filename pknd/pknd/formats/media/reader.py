@@ -83,7 +83,7 @@ class MediaReader:
             return None
 
     def document(self, kind: FileFormat, read: Read, size: int) -> Facts:
-        """Read the text, title and date of a document, or the reason why that fails. Blocking, for a thread."""
+        """Read the text, title and date of a document, or why that fails. Blocking, for a thread."""
         return self.facts(kind.media_type, read, size) or Facts(problem=Problem.READER)
 
     def small_picture(self, media_type: str, read: Read, size: int, *, most: int) -> bytes | None:

@@ -3,24 +3,32 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections import OrderedDict
 from collections.abc import Callable
+from dataclasses import replace
 from typing import TypeVar
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.status import Alert
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.search.believed import PDF
+from pkn_protocol.search.believed import document_of
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, Read, is_medium
 from pknd.network.contents.content import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of
+from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.store import Store
 
 SMALL_PIXELS = 480
+SHOWN_CHARS = 1024 * 1024
+"""Of a document's text, some 400 pages."""
+_MOST_NAMED = 10
 _MOST_REMEMBERED = 256
 """Facts, and as many small pictures of some 20 KB."""
 _Found = TypeVar("_Found")
@@ -45,13 +53,46 @@ class Media:
         return await self._read(held, self._facts, read) or Facts()
 
     async def text(self, held: Held) -> str | None:
-        """Return the text of a PDF; None where there is none."""
+        """Return the text of a document; None where there is none."""
+        found = await self.document(held)
+        return None if found is None else found.text or None
 
-        def read(payload: Payload, part: Read) -> Facts | None:
-            return self.reader.facts(payload.type, part, payload.size) if payload.type == PDF else None
+    async def document(self, held: Held) -> DocumentText | None:
+        """Return what can be read in a document; None for other items, and if the file is missing."""
+        if (kind := document_of(held.record)) is None:
+            return None
+        if (kept := await self._store.read(lambda db: document_text(db, held.rowid))) is not None:
+            return kept
 
-        facts = await self._read(held, OrderedDict[Cid, Facts | None](), read)
-        return None if facts is None else facts.text or None
+        # It is an earlier version, or the background reader has not reached it.
+        def read(payload: Payload, part: Read) -> DocumentText:
+            facts = self.reader.document(kind, part, payload.size)
+            return DocumentText(facts.text, facts.missing_text)
+
+        return await self._read_now(held, read)
+
+    async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
+        """Add the beginning of a document's text, and why any is missing."""
+        found = await self.document(held)
+        if found is None:
+            return detail
+        return replace(
+            detail,
+            document_text=found.text[:SHOWN_CHARS] or None,
+            document_cut=len(found.text) > SHOWN_CHARS,
+            missing_text=found.problem,
+        )
+
+    async def alerts(self, me: AuthorId) -> list[Alert]:
+        """Count and name the user's documents that lack text, by reason."""
+
+        def work(db: sqlite3.Connection) -> list[Alert]:
+            rows: dict[str, list[int]] = {}
+            for row, problem in problems_of(db, me):
+                rows.setdefault(problem, []).append(row)
+            return [Alert("missing-text", f"{_named(db, some)}: {problem}") for problem, some in rows.items()]
+
+        return await self._store.read(work)
 
     async def small_picture(self, held: Held) -> bytes | None:
         """Return a small JPEG of a picture, or of the cover of a recording."""
@@ -76,19 +117,34 @@ class Media:
         if key not in known:
             if not await self._store.read(lambda db: is_complete(db, held.rowid)):
                 return None
-
-            def work() -> _Found | None:
-                try:
-                    return read(payload, part_reader(self._store, payload))
-                except (LookupError, OriginalChanged, BadManifest, BadChunk):
-                    return None
-
-            known[key] = await asyncio.get_running_loop().run_in_executor(self._thread, work)
+            known[key] = await self._read_now(held, read)
             if len(known) > _MOST_REMEMBERED:
                 known.popitem(last=False)
         return known[key]
+
+    async def _read_now(self, held: Held, read: Callable[[Payload, Read], _Found | None]) -> _Found | None:
+        item = held.record.body
+        payload = item.payload if isinstance(item, Item) else None
+        if payload is None or not await self._store.read(lambda db: is_complete(db, held.rowid)):
+            return None
+
+        def work() -> _Found | None:
+            try:
+                return read(payload, part_reader(self._store, payload))
+            except (LookupError, OriginalChanged, BadManifest, BadChunk):
+                return None
+
+        return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     def close(self) -> None:
         """End the thread and the process."""
         self.reader.close()
         self._thread.shutdown(cancel_futures=True)
+
+
+def _named(db: sqlite3.Connection, rows: list[int]) -> str:
+    items = [held.record.body for row in rows[:_MOST_NAMED] if (held := get_row(db, row)) is not None]
+    names = ", ".join(item.name or item.title for item in items if isinstance(item, Item))
+    if len(rows) == 1:
+        return names
+    return f"each of {len(rows)} documents ({names}{', ...' if len(rows) > _MOST_NAMED else ''})"

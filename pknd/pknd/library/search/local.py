@@ -13,6 +13,7 @@ from types import MappingProxyType
 from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
@@ -330,7 +331,9 @@ def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
         return False
     if all(any(has_phrases(field, [phrase]) for field in fields) for phrase in query.phrases):
         return True
-    whole = text is not None and (item.payload is None or item.payload.size <= TEXT_BYTES)
+    whole = text is not None and (
+        item.payload is None or item.payload.size <= TEXT_BYTES or not is_text(item.payload)
+    )
     return False if whole and not isinstance(text, PartialText) else None
 
 

@@ -8,7 +8,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.search.believed import document_of
+from pknd.base import log
 from pknd.base.threads import background_threads
 from pknd.formats.media.reader import MediaReader
 from pknd.library.search.unread_comments import ReadComment, put_comments, unread_comments
@@ -16,6 +19,7 @@ from pknd.library.search.unread_documents import Change, Unread, apply, change_o
 from pknd.network.contents.content import part_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.index.document_texts import DocumentText
 
 
 class TextReader:
@@ -24,7 +28,7 @@ class TextReader:
     def __init__(self, env: Environment, media: MediaReader) -> None:
         self._env = env
         self._media = media
-        self._pdfs: set[int] = set()
+        self._slow: set[int] = set()
 
     async def run(self) -> None:
         """Read as long as the daemon runs."""
@@ -50,22 +54,24 @@ class TextReader:
 
     def _unread(self) -> list[Unread]:
         store = self._env.store
-        return store.read_now(lambda db: unread(db, store.files, self._pdfs))
+        return store.read_now(lambda db: unread(db, store.files, self._slow))
 
     def _changes(self, found: Sequence[Unread]) -> list[Change]:
-        return [change_of(self._with_text_of_pdf(one)) for one in found]
+        return [change_of(self._extracted(one)) for one in found]
 
-    def _with_text_of_pdf(self, one: Unread) -> Unread:
-        """Read a PDF that has come. What is found in it counts, whatever its summary says."""
-        payload = one.pdf
-        if payload is None:
+    def _extracted(self, one: Unread) -> Unread:
+        payload, kind = one.file, document_of(one.record)
+        if payload is None or kind is None:
             return one
         try:
-            facts = self._media.facts(payload.type, part_reader(self._env.store, payload), payload.size)
-        except (LookupError, OriginalChanged, BadManifest, BadChunk):
+            facts = self._media.document(kind, part_reader(self._env.store, payload), payload.size)
+        except (LookupError, OriginalChanged, BadManifest, BadChunk) as error:
+            # `pkn show` and `pkn verify` tell the user of a file that is gone.
+            log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)
             return one
-        text = facts.text if facts is not None else ""
-        return replace(one, text=text or None, doubted=one.doubted or not text)
+        return replace(
+            one, text=facts.text or one.text, extracted=DocumentText(facts.text, facts.missing_text)
+        )
 
 
 def _write(comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection) -> None:

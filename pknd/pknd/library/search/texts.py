@@ -7,10 +7,12 @@ from collections.abc import Callable
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.bookmarks import has_page
 from pknd.formats.capture.html import seen_text
 from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.web_pages import page_text
 
@@ -26,7 +28,7 @@ here."""
 
 
 class PartialText(str):
-    """Note and excerpt of a bookmark without its page. A phrase that it lacks may still be in the page."""
+    """Beginning of a document, or a bookmark without its page. A phrase that it lacks may be in the rest."""
 
     __slots__ = ()
 
@@ -41,6 +43,13 @@ class Texts:
     def of(self, db: sqlite3.Connection, held: Held) -> str | None:
         """Return the visible text of an item; None if it is not here."""
         item = held.record.body
+        if (
+            document_of(held.record)
+            and (found := document_text(db, held.rowid, most=TEXT_BYTES))
+            and found.text
+        ):
+            # The cut may have taken a part of a character.
+            return PartialText(found.text) if len(found.text.encode()) > TEXT_BYTES - 4 else found.text
         text = read_text(db, self._files, held, most=TEXT_BYTES)
         if isinstance(item, Item) and has_page(held.record):
             page = None if self._for_peers else page_text(db, held.record)

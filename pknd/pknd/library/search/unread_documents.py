@@ -11,7 +11,7 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.records.model import Item, Payload, Record
-from pkn_protocol.search.believed import PDF
+from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import plain_terms, terms_of, text_stems, without_sketch
 from pkn_protocol.text.indexed import IndexedText
@@ -21,6 +21,7 @@ from pknd.formats.capture.html import seen_text
 from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import term_vectors, vocabulary
+from pknd.storage.store.index.document_texts import DocumentText, put_text
 from pknd.storage.store.index.doubted_authors import is_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
@@ -37,7 +38,7 @@ class Unread:
     """Document as it is now.
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source.
-    `plain`: its postings are those of the first releases.
+    `plain`: its postings are those of the first releases. `extracted`: what was found in its `file`.
     """
 
     doc: int
@@ -48,14 +49,13 @@ class Unread:
     plain: bool
     doubted: bool
     text: str | None
+    extracted: DocumentText | None = None
 
     @property
-    def pdf(self) -> Payload | None:
-        """The PDF that the text is still to be read from, which may take seconds."""
+    def file(self) -> Payload | None:
+        """The file that the text is to be extracted from, which may take seconds."""
         item = self.record.body
-        payload = item.payload if isinstance(item, Item) else None
-        is_due = payload is not None and payload.type == PDF and self.is_here and not self.is_whole
-        return payload if is_due else None
+        return item.payload if isinstance(item, Item) and self.is_here and document_of(self.record) else None
 
 
 @value_class
@@ -69,18 +69,18 @@ class Change:
     dropped: Sequence[int] = ()
 
 
-def unread(db: sqlite3.Connection, files: BlockFiles, pdfs: set[int]) -> list[Unread]:
+def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Unread]:
     """Read the next documents, newest first.
 
-    PDFs come last and one by one. `pdfs` has those that were passed over until now.
+    Those with a `file` come last and one by one. `slow` has those that were passed over until now.
     """
-    while found := _read(db, files, pdfs, among=False):
-        pdfs.update(one.doc for one in found if one.pdf is not None)
-        if texts := [one for one in found if one.pdf is None]:
+    while found := _read(db, files, slow, among=False):
+        slow.update(one.doc for one in found if one.file is not None)
+        if texts := [one for one in found if one.file is None]:
             return texts
-    while pdfs and not found:
-        newest = max(pdfs)
-        pdfs.remove(newest)
+    while slow and not found:
+        newest = max(slow)
+        slow.remove(newest)
         found = _read(db, files, {newest}, among=True)
     return found
 
@@ -117,6 +117,9 @@ def change_of(one: Unread) -> Change:
     text = None
     if one.text is not None and isinstance(item, Item) and item.payload is not None:
         text = text_stems(item, seen_text(one.text, item.payload.type))
+    if document_of(one.record) is not None:
+        # Another release may have indexed other words. Those of a moved original stay.
+        return Change(one, text, anew=not (one.is_here and one.is_whole and one.extracted is None))
     if one.is_whole or not isinstance(item, Item):
         # The words of a text that has gone are known only to the index. One that is here may lack its vector.
         return Change(one, text, anew=one.is_whole and not one.is_here)
@@ -137,7 +140,6 @@ def change_of(one: Unread) -> Change:
 def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
     """Write changes in the caller's transaction, except for documents that have changed meanwhile."""
     due = [one for one in changes if _is_due(db, one.document)]
-    db.executemany("DELETE FROM unread_document WHERE doc = ?", [(one.document.doc,) for one in due])
     change_documents(
         db,
         [one.added for one in due if one.added is not None],
@@ -156,11 +158,21 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
     add_documents(
         db,
         [
-            NewDocument(one.document.doc, one.document.record, one.document.public, one.text)
+            NewDocument(one.document.doc, _believed(one.document), one.document.public, one.text)
             for one in due
             if one.anew
         ],
     )
+    # Last, since a trigger notes a new document without text as unread.
+    db.executemany("DELETE FROM unread_document WHERE doc = ?", [(one.document.doc,) for one in due])
+    for one in due:
+        if one.document.extracted is not None:
+            put_text(db, one.document.doc, one.document.extracted)
+
+
+def _believed(one: Unread) -> Record:
+    """The words in a file that was read count, whatever its sketch says."""
+    return one.record if one.extracted is None else without_sketch(one.record)
 
 
 def _is_due(db: sqlite3.Connection, one: Unread) -> bool:
@@ -173,4 +185,4 @@ def _is_due(db: sqlite3.Connection, one: Unread) -> bool:
         " FROM unread_document JOIN record ON record.rowid = doc WHERE doc = ?",
         (one.doc,),
     ).fetchone()
-    return row is not None and row[0] == one.record.id and (one.text is None or bool(row[1]))
+    return row is not None and row[0] == one.record.id and bool(row[1]) == one.is_here

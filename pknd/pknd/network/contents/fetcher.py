@@ -1,4 +1,4 @@
-"""Fetcher of contents: short texts of near authors in the background, everything else on request."""
+"""Fetcher of contents: short texts and documents of near authors in the background, the rest on request."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import PAYLOAD_BYTES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import BadManifest
-from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.believed import document_of, is_text
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
@@ -37,6 +37,11 @@ BACKGROUND_BYTES = 64 * 1024
 """Texts up to this size are fetched in the background, if their author is near enough. Own contents always
 are: they are missing only after a loss, and a friend may hold the last copy."""
 BACKGROUND_DISTANCE = 2
+DOCUMENT_BYTES = 32 * 1024 * 1024
+"""Documents up to this size are fetched too, from trusted people and members of the user's circles. A sketch
+lacks most words of a long document, and earlier releases signed none."""
+_DOCUMENTS_SHARE = 0.5
+"""Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
 BACKGROUND_EVERY_S = 60.0
 _GATHER_S = 0.1
 """Records often come in a row. Their texts then share a request and a transaction."""
@@ -60,8 +65,8 @@ _MOST_PASSED = 50_000
 class Room(Protocol):
     """Room on the disk for other people's contents."""
 
-    async def has_room(self) -> bool:
-        """Tell whether the background fetch may go on."""
+    async def has_room(self, size: int = ..., share: float = ...) -> bool:
+        """Tell whether `size` more bytes may be fetched unasked, within a share of the room."""
         ...
 
     async def make_room(self, size: int) -> None:
@@ -256,6 +261,7 @@ class Fetcher:
             await self._env.store.write(lambda db: let_go_of_spoiled(db, files, unless_of=view.me))
         near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
         near |= view.companions
+        closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.companions
         if records := self.withheld.records:
             self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
         if len(self._passed) > _MOST_PASSED:
@@ -267,10 +273,12 @@ class Fetcher:
         while True:
             if not await self._room.has_room():
                 near = set()
+            if not await self._room.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE):
+                closest = set()
             news = self._news
             without = frozenset(tried | self._passed | self._not_had[1])
             listed = await self._env.store.read(
-                partial(_wanted_unasked, me=view.me, near=near, without=without)
+                partial(_wanted_unasked, me=view.me, near=near, closest=closest, without=without)
             )
             if not listed:
                 return
@@ -295,12 +303,16 @@ class Fetcher:
                     left[held.rowid] = held.record
                 else:
                     self._passed.add(held.record.id)
+            if not left:
+                yield []
             for request in in_requests([record for row, record in left.items() if row not in self._running]):
                 rows = await self._fetch_small(request)
                 if came := [left.pop(row).id for row in rows if row in left]:
                     self.withheld.forget(came)
                     yield came
-            for batch in parts([(row, record.id) for row, record in left.items()], _BATCH):
+            # New notes wait for the end of a step.
+            step = _AT_ONCE if any(map(document_of, left.values())) else _BATCH
+            for batch in parts([(row, record.id) for row, record in left.items()], step):
                 self._not_had[1].update(cid for row, cid in batch if left[row].author == me)
                 await self._download(await read(partial(_still_held, listed=batch)))
                 yield [cid for _, cid in batch]
@@ -324,10 +336,10 @@ class Fetcher:
         item = held.record.body
         if not isinstance(item, Item) or item.payload is None or item.payload.size <= BACKGROUND_BYTES:
             return True
-        free = (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free
-        return (
-            item.payload.size + sum(one.download.total for one in self._running.values()) < free - _KEPT_FREE
-        )
+        size = item.payload.size + sum(one.download.total for one in self._running.values())
+        if held.record.author != self._env.keys.author:
+            return len(self._running) < _MOST_BESIDE and await self._room.has_room(size, _DOCUMENTS_SHARE)
+        return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _KEPT_FREE
 
     async def _download(self, wanted: Sequence[Held]) -> None:
         slots = asyncio.Semaphore(_AT_ONCE)
@@ -350,7 +362,11 @@ class Fetcher:
 
 def _has_text(record: Record) -> bool:
     item = record.body
-    return isinstance(item, Item) and item.payload is not None and is_text(item.payload)
+    if not isinstance(item, Item) or item.payload is None:
+        return False
+    return document_of(record) is not None or (
+        is_text(item.payload) and item.payload.size <= BACKGROUND_BYTES
+    )
 
 
 def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> list[Held]:
@@ -362,8 +378,12 @@ def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> li
 
 
 def _wanted_unasked(
-    db: sqlite3.Connection, me: AuthorId, near: set[bytes], without: frozenset[Cid]
+    db: sqlite3.Connection, me: AuthorId, near: set[bytes], closest: set[bytes], without: frozenset[Cid]
 ) -> list[tuple[int, Cid]]:
-    """List missing own contents, or else short ones of near authors."""
+    """List missing own contents, else short ones of near authors, else larger ones of the closest."""
     own = missing_payloads(db, {me}, most_bytes=PAYLOAD_BYTES, limit=_LOOKS, without=without)
-    return own or missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without)
+    return (
+        own
+        or missing_payloads(db, near, most_bytes=BACKGROUND_BYTES, limit=_LOOKS, without=without)
+        or missing_payloads(db, closest, most_bytes=DOCUMENT_BYTES, limit=_LOOKS, without=without)
+    )

@@ -1,1 +1,1 @@
-"""Readers of the documents in `pkn_protocol.file_formats`, for the confined process. Start at `extraction`."""
+"""Readers of documents in `pkn_protocol.file_formats`, for the confined process. Start at `extraction`."""

@@ -24,12 +24,23 @@ _PLACEHOLDER = re.compile(
     r"(?i)[\W\d_]*|microsoft \w+ - .*|(?:[a-z]:\\|\\\\|file:/|about:blank).*|[(\[<]?(?:"
     r"(?:untitled|unnamed|new|blank|word|pdf|powerpoint|scanned)[ -]"
     r"(?:document|presentation|präsentation|spreadsheet|image)|présentation powerpoint"
-    r"|presentación de powerpoint|untitled|unknown|unspecified|anonymous|none|null|default|no (?:title|subject)"
-    r"|(?:document )?title|do[ck]ument|presentation|slide|folie|(?:work)?book|sheet|layout|print|scan"
+    r"|presentación de powerpoint|untitled|unknown|unspecified|anonymous|none|null|default|no title"
+    r"|(?:document )?title|do[ck]ument|presentation|slide|folie|(?:work)?book|sheet|page|layout|print|scan"
     r"|unbenannt|ohne titel|sans titre|sin título|senza titolo|без названия|无标题|無題"
     r")[ _-]?\d{0,3}[)\]>]?"
 )
-_SOURCES = {*DOCUMENT_BY_SUFFIX, *UNREAD_SUFFIXES, ".tex", ".dvi", ".indd", ".qxd", ".ps", ".tmp"}
+_SOURCES = {
+    *DOCUMENT_BY_SUFFIX,
+    *UNREAD_SUFFIXES,
+    ".tex",
+    ".dvi",
+    ".indd",
+    ".qxd",
+    ".ps",
+    ".tmp",
+    ".jpg",
+    ".png",
+}
 _UNSEEN = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufffe\uffff]")
 
 

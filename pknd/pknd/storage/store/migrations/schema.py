@@ -22,6 +22,7 @@ from pknd.storage.store.migrations.m14_folders import folders
 from pknd.storage.store.migrations.m17_removed_devices import removed_devices
 from pknd.storage.store.migrations.m19_large_homes import large_homes
 from pknd.storage.store.migrations.m21_handles import handles
+from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.rows import parts, select_in
 from pknd.storage.store.sources.web_pages import web_pages
 
@@ -306,3 +307,4 @@ MIGRATIONS(name="0018_own_settings")(own_settings)
 MIGRATIONS(name="0019_large_homes")(large_homes)
 MIGRATIONS(name="0020_term_vectors")(term_vectors)
 MIGRATIONS(name="0021_handles")(handles)
+MIGRATIONS(name="0022_document_texts")(document_texts)

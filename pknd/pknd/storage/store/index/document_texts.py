@@ -1,0 +1,48 @@
+"""Texts that this machine extracted from documents. Each lasts as long as its file and its index entry."""
+
+from __future__ import annotations
+
+import sqlite3
+import zlib
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId
+
+
+class DocumentText(NamedTuple):
+    """`problem` tells the user why text is missing."""
+
+    text: str
+    problem: str | None = None
+
+
+def put_text(db: sqlite3.Connection, doc: int, found: DocumentText) -> None:
+    """Keep the text of an indexed document, which then counts as read."""
+    # Compressed, so that a small file of a peer cannot unfold on the disk.
+    db.execute(
+        "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
+        (found.problem, zlib.compress(found.text.encode(), 3), doc),
+    )
+    db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
+
+
+def read_later(db: sqlite3.Connection, doc: int) -> None:
+    """Leave a document to the background reader."""
+    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?", (doc,))
+
+
+def document_text(db: sqlite3.Connection, doc: int, *, most: int = 0) -> DocumentText | None:
+    """Read a text, or its first `most` bytes; None if the document was not read."""
+    row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
+    if row is None:
+        return None
+    return DocumentText(zlib.decompressobj().decompress(row[0], most).decode(errors="ignore"), row[1])
+
+
+def problems_of(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, str]]:
+    """List an author's documents that lack text, by row, newest first."""
+    return db.execute(
+        "SELECT doc, problem FROM document_text CROSS JOIN record ON record.rowid = doc"
+        " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",
+        (author,),
+    ).fetchall()
