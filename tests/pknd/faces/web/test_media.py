@@ -59,3 +59,12 @@ async def test_no_file_waits_for_a_pdf_that_is_being_indexed(anna: Inside, tmp_p
     assert reader.process is not None
     os.kill(reader.process, signal.SIGSTOP)
     await asyncio.wait_for(publish(anna, tmp_path / "leaflet.pdf", pdf("A short leaflet.")), 10)
+
+
+async def test_a_document_shows_its_text_or_why_not(anna: Inside, browser: Browser, tmp_path: Path) -> None:  # noqa: F811
+    item = await publish(anna, tmp_path / "plan.docx", docx("word " * 200 + "&lt;b>quince"))
+    assert "&lt;b&gt;quince" in (await browser.get(f"/items/{item}"))[1]
+    item = await publish(anna, tmp_path / "scan.pdf", pdf(""))
+    assert "only pictures, as a scan does" in (await browser.get(f"/items/{item}"))[1]
+    [alert] = await anna.daemon.media.alerts(anna.env.keys.author)
+    assert alert.text.startswith("scan.pdf: its words are not searched")

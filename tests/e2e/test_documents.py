@@ -1,0 +1,55 @@
+"""Documents between two people: a friend finds them by any word, and reads their text."""
+
+from __future__ import annotations
+
+import random
+import string
+import tarfile
+from pathlib import Path
+
+from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.pknd.formats.media.documents import DATED, MAKERS, docx
+from tests.pknd.formats.media.files import pdf
+
+
+def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
+    folder, chance = tmp_path / "papers", random.Random(1)
+    folder.mkdir()
+    for suffix, make in MAKERS.items():
+        (folder / f"plan{suffix}").write_bytes(make("The wheelbarrow is lent."))
+    words = ["".join(chance.choices(string.ascii_lowercase, k=9)) for _ in range(3000)]
+    long = docx(" ".join([*words, *words, "quince", "jelly"]), {"word/film": chance.randbytes(2**21)})
+    (folder / "almanac.docx").write_bytes(long)
+    (folder / "scan.pdf").write_bytes(pdf(""))
+    (folder / "old.doc").write_bytes(b"\xd0\xcf\x11\xe0" + bytes(600))
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.connect(bruno)
+        trust_each_other(anna, bruno)
+        told = anna.run("import", str(folder), "--yes").stderr
+        scan = "scan.pdf: its words are not searched: it has only pictures"
+        assert "2 files gave no text" in told and scan in told and "no reader for its format" in told
+        wait_for("all formats", lambda: len(bruno.titles("wheelbarrow", "--limit", "20")) == len(MAKERS))
+        wait_for("the last word of a long one", lambda: bruno.titles("quince", "--local") == ["Garden"])
+        assert bruno.titles("almanac", "--local") == ["Garden"]
+        assert bruno.titles('"jelly quince"', "--local") == []
+        [hit] = bruno.pkn("query", '"quince jelly"')["hits"]
+        assert "quince jelly" in bruno.run("show", hit["id"]).stdout
+        assert bruno.pkn("show", hit["id"])["dated"] == DATED
+        anna.pkn("edit", hit["id"], "--title", "Jams")
+        wait_for("the next version", lambda: bruno.titles("quince", "--local") == ["Jams"])
+        (tmp_path / "cut.docx").write_bytes(long[:999])
+        assert "it is damaged" in anna.run("publish", str(tmp_path / "cut.docx")).stderr
+
+
+def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
+    """Release 0.2.0 imported one document of each format into this home, for trusted people."""
+    with tarfile.open(Path(__file__).parent / "homes" / "documents-20.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    (tmp_path / "anna").chmod(0o700)
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.connect(bruno)
+        trust_each_other(anna, bruno)
+        query = ("Gewächshaus", "--local", "--limit", "20")
+        wait_for("all to be read", lambda: len(anna.titles(*query)) == len(bruno.titles(*query)) == 11)

@@ -1,0 +1,115 @@
+"""Small documents of each format, with a given text. All are called Garden, and dated 5 March 2024."""
+
+from __future__ import annotations
+
+import io
+import json
+import zipfile
+from collections.abc import Callable, Mapping
+from email.message import EmailMessage
+
+from tests.pknd.formats.media.files import pdf
+
+DATED = 1_709_596_800_000
+_NAMES = 'xmlns="urn:main" xmlns:r="urn:other"'
+_STATED = f"<meta {_NAMES}><title>Garden</title><created>2024-03-05</created><date>2024-03-05</date></meta>"
+
+
+def zipped(parts: Mapping[str, str | bytes]) -> bytes:
+    file = io.BytesIO()
+    with zipfile.ZipFile(file, "w") as archive:
+        for name, data in parts.items():
+            archive.writestr(zipfile.ZipInfo(name), data, zipfile.ZIP_DEFLATED, 1)
+    return file.getvalue()
+
+
+def xml(body: str) -> str:
+    return f"<root {_NAMES}>{body}</root>"
+
+
+def related(kind: str, *targets: str) -> str:
+    return xml("".join(f'<Relationship Id="{one}" Type="urn:x/{kind}" Target="{one}"/>' for one in targets))
+
+
+def paragraph(text: str) -> str:
+    return f"<p><r><t>{text[:3]}</t></r><r><t>{text[3:]}</t></r></p>"
+
+
+def docx(text: str, more: Mapping[str, str | bytes] = {}) -> bytes:
+    return zipped({"docProps/core.xml": _STATED, "word/document.xml": xml(paragraph(text)), **more})
+
+
+def pptx(*texts: str) -> bytes:
+    slides = {f"slides/slide{9 - number}.xml": text for number, text in enumerate(texts)}
+    return zipped(
+        {
+            "docProps/core.xml": _STATED,
+            "ppt/presentation.xml": xml("".join(f'<sldId id="1" r:id="{one}"/>' for one in slides)),
+            "ppt/_rels/presentation.xml.rels": related("slide", *sorted(slides)),
+            **{f"ppt/{one}": xml(paragraph(text)) for one, text in slides.items()},
+        }
+    )
+
+
+def xlsx(text: str, cells: str = "") -> bytes:
+    return zipped(
+        {
+            "docProps/core.xml": _STATED,
+            "xl/workbook.xml": xml(""),
+            "xl/styles.xml": xml('<cellXfs><xf numFmtId="0"/><xf numFmtId="14"/></cellXfs>'),
+            "xl/sharedStrings.xml": xml(f"<si><t>{text}</t></si>"),
+            "xl/worksheets/sheet1.xml": xml(f'<row><c t="s"><v>0</v></c>{cells}</row>'),
+        }
+    )
+
+
+def odf(text: str, more: Mapping[str, str | bytes] = {}) -> bytes:
+    body = f"<p>{text[:3]}<span>{text[3:].replace(' ', '<s/>')}</span></p>"
+    return zipped({"meta.xml": _STATED, "content.xml": xml(body), **more})
+
+
+def epub(text: str, more: Mapping[str, str | bytes] = {}) -> bytes:
+    return zipped(
+        {
+            "META-INF/container.xml": xml('<rootfile full-path="book/book.opf"/>'),
+            "book/book.opf": xml(f'{_STATED}<item id="a" href="part%201.html"/><itemref idref="a"/>'),
+            "book/part 1.html": f"<title>One</title><style>p {{}}</style><p>{text}</p>",
+            **more,
+        }
+    )
+
+
+def rtf(text: str) -> bytes:
+    body = "".join(one if one.isascii() else f"\\'{ord(one):x}" for one in text)
+    return (r"{\rtf1\ansi\ansicpg1252{\info{\title Garden}{\creatim\yr2024\mo3\dy5}}" + body + "}").encode()
+
+
+def eml(text: str, attached: bytes = b"") -> bytes:
+    mail = EmailMessage()
+    mail["Subject"], mail["Date"] = "Garden", "Tue, 05 Mar 2024 00:00:00 +0000"
+    mail.set_content("This mail needs HTML.")
+    mail.add_alternative(f"<p>{text}</p>", subtype="html", charset="iso-8859-15", cte="base64")
+    mail.set_boundary("next")
+    if attached:
+        mail.add_attachment(attached, "application", "octet-stream", filename="plan.docx")
+    return bytes(mail)
+
+
+def ipynb(text: str) -> bytes:
+    cell = {"cell_type": "code", "source": [text], "outputs": [{"data": {"image/png": "iVBOR"}}]}
+    return json.dumps({"cells": [cell], "metadata": {"title": "Garden", "date": "2024-03-05"}}).encode()
+
+
+MAKERS: dict[str, Callable[[str], bytes]] = {
+    ".pdf": lambda text: pdf(text, title="Garden) /CreationDate (D:20240305"),
+    ".docx": docx,
+    ".pptx": pptx,
+    ".xlsx": xlsx,
+    ".odt": odf,
+    ".odp": odf,
+    ".ods": odf,
+    ".epub": epub,
+    ".rtf": rtf,
+    ".eml": eml,
+    ".ipynb": ipynb,
+}

@@ -1,0 +1,148 @@
+"""Documents give their text, title and date in the confined process, or the reason why not."""
+
+from __future__ import annotations
+
+import random
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
+from pknd.formats.capture.changes import reader_of
+from pknd.formats.capture.media import media_type
+from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.media.reader import MediaReader
+from tests.pknd.formats.capture.test_pictures import photo
+from tests.pknd.formats.media.documents import (
+    DATED,
+    MAKERS,
+    docx,
+    eml,
+    epub,
+    odf,
+    paragraph,
+    pptx,
+    related,
+    xlsx,
+    xml,
+    zipped,
+)
+from tests.pknd.formats.media.files import pdf
+
+
+@pytest.fixture(scope="module")
+def reader() -> Iterator[MediaReader]:
+    opened = MediaReader()
+    yield opened
+    opened.close()
+
+
+def read(reader: MediaReader, suffix: str, data: bytes) -> Facts:
+    return reader.document(DOCUMENT_BY_SUFFIX[suffix], reader_of(data), len(data))
+
+
+@pytest.mark.parametrize("suffix", DOCUMENT_BY_SUFFIX)
+def test_each_format_gives_text_title_and_date(reader: MediaReader, suffix: str) -> None:
+    data = MAKERS[suffix]("Gewächshaus and shed")
+    assert media_type(data, "a" + suffix.upper(), whole=True) == DOCUMENT_BY_SUFFIX[suffix].media_type
+    found = read(reader, suffix, data)
+    assert (found.text, found.title, found.dated, found.problem) == (
+        "Gewächshaus and shed",
+        "Garden",
+        DATED,
+        None,
+    )
+
+
+def test_the_text_is_what_its_program_shows(reader: MediaReader) -> None:
+    body = (
+        f"<p><del><delText>gone</delText></del><Choice>{paragraph('box')}</Choice>"
+        f"<Fallback>{paragraph('box')}</Fallback></p>"
+        f"<tr><tc>{paragraph('rake')}</tc><tc>{paragraph('hoe')}</tc></tr>"
+    )
+    parts = {
+        "word/document.xml": xml(body),
+        "word/_rels/document.xml.rels": related("footnotes", "/word/notes.xml"),
+        "word/notes.xml": xml(paragraph("footnote")),
+    }
+    assert read(reader, ".docx", zipped(parts)).text == "box\n\nrake | hoe\n\nfootnote"
+    assert read(reader, ".pptx", pptx("first", "second")).text == "first\n\nsecond"
+    cells = '<c s="1"><v>45356</v></c><c><v>1.1000000000000001</v></c><c t="inlineStr"><is><t>kg</t></is></c>'
+    assert read(reader, ".xlsx", xlsx("seed", cells)).text == "seed | 2024-03-05 | 1.1 | kg"
+    assert read(reader, ".eml", eml("Hello", docx("beds"))).text == "Hello\n\nAttachment: plan.docx\n\nbeds"
+
+
+@pytest.mark.parametrize("declared", ["koi8-u", "no-such-code"])
+def test_rare_and_unknown_encodings_are_read(reader: MediaReader, declared: str) -> None:
+    text = "Мы посадили яблони вдоль забора, а весной построим новую теплицу для помидоров."
+    mail = f"Content-Type: text/plain; charset={declared}\n\n{text}".encode("koi8-u")
+    assert read(reader, ".eml", mail).text == text
+
+
+def test_late_imports_work_when_confined_or_are_reported(tmp_path: Path) -> None:
+    (tmp_path / "library.py").write_text("def late():\n    import colorsys\n    print('works')\n")
+    program = (
+        "import codecs, library; from pknd.formats.media import preloading, process;"
+        "preloading.preload(print); process._confine();"
+        "codecs.lookup('charmap'); library.late(); __import__('wave')"
+    )
+    done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, check=False)
+    assert done.stdout.split()[:2] == [b"works", b"wave"]
+
+
+@pytest.mark.parametrize("title", ["(anonymous)", "Untitled-1", "PowerPoint Presentation", "a.docx", "-"])
+def test_a_placeholder_is_no_title(reader: MediaReader, title: str) -> None:
+    assert read(reader, ".pdf", pdf("text", title=title)).title == ""
+
+
+def test_missing_text_has_a_reason(reader: MediaReader) -> None:
+    locked = {
+        "META-INF/manifest.xml": xml("<encryption-data/>"),
+        "META-INF/encryption.xml": xml('<CipherReference URI="book/part%201.html"/>'),
+    }
+    for suffix, data, problem in (
+        (".pdf", pdf(""), Problem.SCAN),
+        (".pdf", b"%PDF-1.7\n", Problem.DAMAGED),
+        (".docx", docx(""), Problem.EMPTY),
+        (".docx", docx("text")[:100], Problem.DAMAGED),
+        (".xlsx", b"\xd0\xcf\x11\xe0" + bytes(600), Problem.ENCRYPTED),
+        (".odt", odf("text", locked), Problem.ENCRYPTED),
+        (".epub", epub("text", locked), Problem.ENCRYPTED),
+    ):
+        found = read(reader, suffix, data)
+        assert (found.text, found.problem) == ("", problem)
+
+
+def test_a_document_beyond_the_limits_gives_its_beginning(reader: MediaReader) -> None:
+    found = read(reader, ".docx", docx("word " * 2**20))
+    assert (len(found.text), found.problem) == (4 * 2**20, Problem.TOO_LARGE)
+    again = xml('<item id="a" href="part%201.html"/>' + '<itemref idref="a"/>' * 300)
+    found = read(reader, ".epub", epub(f"word<style>{'x' * 2**20}</style>", {"book/book.opf": again}))
+    assert found.text.startswith("word") and found.problem is Problem.TOO_LARGE
+
+
+def test_entities_bring_no_file_into_the_text(reader: MediaReader, tmp_path: Path) -> None:
+    (tmp_path / "other").write_text("secret")
+    body = f'<!DOCTYPE root [<!ENTITY e SYSTEM "{tmp_path}/other">]>' + xml(paragraph("rake&e;"))
+    assert read(reader, ".docx", zipped({"word/document.xml": body})).text == "rake"
+
+
+@pytest.mark.parametrize("suffix", DOCUMENT_BY_SUFFIX)
+def test_damage_gives_text_or_a_reason_and_ends_no_process(reader: MediaReader, suffix: str) -> None:
+    chance, whole = random.Random(suffix), MAKERS[suffix]("Gewächshaus and shed")
+    for _ in range(100):
+        at = chance.randrange(len(whole))
+        found = read(
+            reader, suffix, whole[:at] + chance.randbytes(2) + whole[at + chance.choice((2, 2, 40)) :]
+        )
+        assert (found.text or found.problem) and found.problem is not Problem.READER
+
+
+def test_the_content_tells_the_type_when_the_suffix_is_wrong() -> None:
+    for name in ("shed.png", "shed.pdf", "shed"):
+        assert media_type(photo("JPEG"), name, whole=True) == "image/jpeg"
+    assert media_type(xlsx("seed"), "costs", whole=True) == DOCUMENT_BY_SUFFIX[".xlsx"].media_type
+    assert media_type(zipped({"a": "b"}), "things", whole=True) == "application/zip"
