@@ -94,11 +94,14 @@ class _Tools:
             raise
         if not self._may_see(item):
             raise unknown
-        text = item.get("text") or ""
+        document, missing = item.get("document_text"), item.get("missing_text")
+        text = document or item.get("text") or ""
+        is_whole = not missing if document else item.get("text_state") == "whole"
         return {
             **_summary(item),
             "text": text[:_TEXT_CHARS],
-            "whole": item.get("text_state") == "whole" and len(text) <= _TEXT_CHARS,
+            "whole": is_whole and len(text) <= _TEXT_CHARS,
+            **({"missing_text": missing} if missing else {}),
             "comments": [
                 {"by": one["author_name"], "by_user": one["own"], "text": one["text"]}
                 for one in item.get("comments", ())

@@ -234,7 +234,7 @@ class Daemon:
         )
         self.holding = Holding(env, config, people, network, fetcher, self.retention)
         self.media = Media(env.store, MediaReader())
-        # Reading a long PDF for the index takes seconds, for which no other file has to wait.
+        # Reading a long document for the index takes seconds, for which no other file has to wait.
         self.index_media = MediaReader()
         self.feed_reader = FeedReader()
         self.http = HttpClient(
@@ -384,6 +384,7 @@ class Daemon:
             env, config, people, identity, self.recovery, sync, network, self.directory, self.clocks, backups
         )
         report.add_check(pages.old_versions.alerts, slow=True)
+        report.add_check(lambda: self.media.alerts(self._env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(self.review.alerts)
         report.add_check(sync.shares.alerts)

@@ -311,7 +311,10 @@ def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
 
 def say_more(app: App, summary: ImportSummary, *, asking: bool) -> None:
     """Print notes about single files on stderr, and count the rest of many."""
-    _few(app, [f"{_shown(one.path)}: {one.note}" for one in summary.notes])
+    _few(app, [f"{_shown(one.path)}: {one.note}" for one in summary.notes if not one.lacks_text])
+    if lacking := [f"{_shown(one.path)}: {one.note}" for one in summary.notes if one.lacks_text]:
+        _note(app, f"{count(len(lacking), 'file')} gave no text, or only a part:")
+        _few(app, lacking)
     _few(app, [f"{_shown(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
     if summary.skipped:
         _note(app, f"to import retracted files again: {app.typed('import PATH --again')}")

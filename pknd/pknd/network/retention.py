@@ -81,11 +81,11 @@ class Retention:
         if expired or gone or freed:
             log.event("store.made_room", expired=expired, strangers=gone, bytes=freed)
 
-    async def has_room(self) -> bool:
-        """Tell whether there is room to fetch contents that the user has not asked for."""
-        full = self._max_disk() * _FULL_SHARE
+    async def has_room(self, size: int = 0, share: float = _FULL_SHARE) -> bool:
+        """Tell whether `size` bytes that the user has not asked for fit into a share of `max_disk`."""
+        full = self._max_disk() * share - size
         fits = await self._env.store.read(total_bytes) < full or (await self._usage()).others < full
-        return fits and await self._free() > SPARE_BYTES
+        return fits and await self._free() > SPARE_BYTES + size
 
     async def make_room(self, size: int) -> None:
         """Make room for so many bytes that the user wants.

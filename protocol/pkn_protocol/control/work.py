@@ -30,12 +30,20 @@ class FailedFile:
     error: str
 
 
+NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is searched"
+"""Beginnings of the notes on documents. A colon and the reason follow."""
+
+
 @dataclass(frozen=True, slots=True)
 class FileNote:
     """What there is to say about one file; `note` in words."""
 
     path: str
     note: str
+
+    @property
+    def lacks_text(self) -> bool:
+        return self.note.startswith((NO_TEXT, PART_OF_TEXT))
 
 
 HIDDEN = "hidden"

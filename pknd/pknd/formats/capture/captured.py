@@ -65,6 +65,8 @@ class Captured:
     audience_reason: str = ""
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None
+    missing_text: str | None = None
+    """Tells the user why a document gave no text, or only a part."""
     hidden_links: tuple[str, ...] = ()
     """Hrefs that stand only in hidden comments. `text` and `data` still have these comments."""
 

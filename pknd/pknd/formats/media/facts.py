@@ -6,6 +6,7 @@ import json
 from dataclasses import asdict
 from enum import StrEnum
 
+from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
 from pkn_protocol.values import value_class
 
 
@@ -39,7 +40,7 @@ class Facts:
     @property
     def missing_text(self) -> str | None:
         """Tell the user what is missing, and why."""
-        missing = "only part of its text is searched" if self.text else "its words are not searched"
+        missing = PART_OF_TEXT if self.text else NO_TEXT
         return None if self.problem is None else f"{missing}: {self.problem}"
 
 

@@ -25,6 +25,8 @@ def wording_of(captured: Captured, default_lang: str) -> Wording:
 def notes_on(captured: Captured) -> tuple[str, ...]:
     """Describe in words what the user should know about a captured item."""
     notes = list(captured.warnings)
+    if captured.missing_text is not None:
+        notes.append(captured.missing_text)
     if (note := language_note(captured.lang)) is not None:
         notes.append(note)
     if len(captured.tags) > limits.TAGS:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 from hashlib import blake2b, file_digest
 from pathlib import Path
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.places import EXPORTS, ZIPPED_FOLDERS, canonical
 from pknd.storage.store.contents.blocks import is_complete
@@ -117,6 +119,9 @@ def digest_of(path: Path, captured: Captured) -> bytes:
     """Digest all that must be the same for a file to be unchanged: fields, and content or (in place) size and
     time."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
+    if captured.media_type in ONCE_PLAIN_TEXT:
+        # As earlier releases digested it, so that a retracted mail does not count as a changed file.
+        captured = replace(captured, kind=ItemKind.NOTE, media_type="text/plain")
     fields = (
         captured.kind,
         captured.title,

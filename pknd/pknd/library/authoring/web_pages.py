@@ -9,10 +9,11 @@ import sys
 from contextlib import suppress
 from dataclasses import replace
 
+from pkn_protocol.file_formats import PDF
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import PDF, analysed_as
+from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class

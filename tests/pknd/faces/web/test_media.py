@@ -15,6 +15,7 @@ from pkn_protocol.control.items import PublishRequest
 from tests.e2e.inside import Inside, until
 from tests.pknd.faces.web.test_pages import Browser, anna, browser  # noqa: F401 - fixtures
 from tests.pknd.formats.capture.test_pictures import photo
+from tests.pknd.formats.media.documents import docx
 from tests.pknd.formats.media.files import pdf
 
 

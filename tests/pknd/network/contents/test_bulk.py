@@ -502,7 +502,7 @@ class _Room:
     async def make_room(self, size: int) -> None:
         await self.late(size)
 
-    async def has_room(self) -> bool:
+    async def has_room(self, size: int = 0, share: float = 1.0) -> bool:
         return False
 
 

@@ -55,6 +55,6 @@ def _add_part(part: Message, found: Extraction) -> None:
 def _add_richest(alternatives: list[Message], found: Extraction) -> None:
     """Add the last alternative that has text. The first may only say that the mail needs HTML."""
     before = len(found.lines)
-    for one in sorted(alternatives[::-1], key=lambda one: one.get_content_type() == "text/calendar"):
+    for one in sorted(alternatives, key=lambda one: one.get_content_type() != "text/calendar")[::-1]:
         if len(found.lines) == before:
             _add_part(one, found)
