@@ -150,7 +150,8 @@ def _captured_text(path: Path, text: str) -> Captured:
         case kind:
             return capture_data(text, kind, name=name)
     if captured.dated is None and (dated := date_in_name(stem_of(path))) is not None:
-        return replace(captured, dated=dated)
+        # An export names files by their titles, and states a date if there is one.
+        return captured if read_front_matter(text).is_exported else replace(captured, dated=dated)
     return captured
 
 
