@@ -202,6 +202,8 @@ class ItemDetail:
     that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
     at `url`. `page_text` is its readable text, on the machine that fetched it. `from_feed`: it is an entry of
     a feed, with so many `enclosures` to download.
+    `hidden_comments` also stand in `text`, unless the request has `hidden=0`; `size` is that of the shared
+    content. `source_file` is the file that the item comes from.
     """
 
     id: str
@@ -257,6 +259,7 @@ class ItemDetail:
     from_feed: bool = False
     enclosures: int = 0
     hidden_comments: tuple[str, ...] = ()
+    source_file: str | None = None
     targets: dict[str, str] = field(default_factory=dict)
 
 

@@ -63,7 +63,6 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
         )
     return replace(
         captured,
-        kind=ItemKind(held.record.kind if request.kind is None else request.kind),
         title=request.title or (_title(store, item, captured) if written else item.title),
         # A draft from anywhere may become the next version; what it was called is nobody's business.
         name=item.name,

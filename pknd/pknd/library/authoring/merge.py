@@ -13,14 +13,14 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.links import links_of
 from pknd.formats.capture.markdown import heading_of
 from pknd.library.authoring.edit import origin_of
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.references import find_item, version_numbers
-from pknd.library.authoring.successors import check_may_continue, replaced_by
+from pknd.library.authoring.successors import check_may_continue, kind_after, replaced_by
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.lookup import Held, get, versions
@@ -121,7 +121,7 @@ def merged_draft(
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
     captured = Captured(
-        kind=ItemKind(record.kind),
+        kind=kind_after(db, own[-1]),
         title=title or merged_title,
         media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
         text=text,

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey, seal_record
@@ -47,6 +48,7 @@ from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_page
@@ -379,6 +381,15 @@ class Publisher:
         )
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
+    def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
+        """Date a version after those that stay current beside it, since readers see the newest."""
+        now = self._env.now()
+        heads = self._env.store.read_now(lambda db: head_times(db, item))
+        # Readers would hide a version that is further ahead.
+        return max(
+            [now, *(time + 1 for cid, time in heads if cid not in replaces and time < now + MOST_AHEAD_MS)]
+        )
+
     def _sign(
         self,
         kind: str,
@@ -397,7 +408,9 @@ class Publisher:
             record = sign_record(
                 author=keys.author,
                 key=keys.device_key,
-                time=self._env.now(),
+                time=self._time_after(item, replaces)
+                if isinstance(body, Item) and item is not None
+                else self._env.now(),
                 kind=kind,
                 body=body,
                 audience=None if epoch is None else audience,

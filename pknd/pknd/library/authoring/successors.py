@@ -10,14 +10,15 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
 from pknd.library.authoring.references import find_item, split_version, version_numbers
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.social.trust.circles import PRIVATE
+from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.owners import owner_of
 
 
@@ -135,10 +136,25 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     return tuple(ordered)[:REPLACES]
 
 
-def note_on_others(db: sqlite3.Connection, item: Cid) -> tuple[str, ...]:
+def note_on_others(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
     """Tell that an item has several current versions."""
-    heads = sum(one.head for one in versions(db, item))
-    if heads < 2:
+    heads = [one.record.id for one in versions(db, written.item_id) if one.head]
+    if len(heads) < 2:
         return ()
-    step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
-    return (Notice(f"it has {heads} current versions now", step),)
+    step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(written.item_id)})
+    behind = "" if heads[0] == written.id else ", and readers see another one first: it is dated later"
+    return (Notice(f"it has {len(heads)} current versions now{behind}", step),)
+
+
+def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
+    """Tell what the readers of an edited item can still see."""
+    if written.audience == PRIVATE:
+        return ()
+    step = NextStep(Step.DROP_VERSIONS, {"item": cid_text(written.item_id)})
+    notes: list[str] = [Notice("its old versions stay readable", step)]
+    first = get(db, written.item_id)
+    if first is not None and first.record.kind != written.kind == ItemKind.PAGE:
+        notes.append(
+            f"it began as a {first.record.kind}, so an older pkn shows only its first author's edits"
+        )
+    return tuple(notes)

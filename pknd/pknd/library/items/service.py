@@ -33,6 +33,7 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent, Upload
+from pknd.formats.capture.files import shown as shown_path
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
@@ -44,8 +45,8 @@ from pknd.library.authoring.references import find_item, find_record
 from pknd.library.authoring.remarks import Remarks
 from pknd.library.authoring.retract import Retracting
 from pknd.library.authoring.secret_check import check_secret
-from pknd.library.authoring.sources import note_on_edit
-from pknd.library.authoring.successors import continued, note_on_others
+from pknd.library.authoring.sources import file_of, note_on_edit
+from pknd.library.authoring.successors import continued, note_on_others, notes_on_past
 from pknd.library.authoring.web_pages import PageFetcher, WebPage
 from pknd.library.items.bookmarks import BookmarkList
 from pknd.library.items.content_reader import ContentReader
@@ -173,7 +174,7 @@ class Items:
         if is_same:
             captured = replace(captured, text=await self._media.text(held))
         draft = Draft(
-            captured,
+            replace(captured, kind=going.kind),
             audience,
             item=held.record.item_id,
             replaces=going.replaces,
@@ -184,6 +185,7 @@ class Items:
         )
         [made] = await self._publisher.publish([draft])
         note = await store.read(lambda db: note_on_edit(db, held.record.item_id, request.path))
+        note += await store.read(lambda db: notes_on_past(db, made.record))
         return await self.told(made.record, (*notes_on(captured), *note))
 
     async def comment(self, ref: str) -> CommentShape:
@@ -241,12 +243,15 @@ class Items:
         def work(db: sqlite3.Connection) -> ItemDetail:
             detail = detail_of(db, files, held, view, holders, now=now)
             detail = with_hidden(db, files, held, detail, view.me, in_text=hidden)
+            path = file_of(db, held.record.item_id)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
                 for one in self._related(db, held, _MOST_RELATED)
                 if isinstance(one.record.body, Item)
             ]
-            return replace(detail, related=tuple(others))
+            return replace(
+                detail, related=tuple(others), source_file=None if path is None else shown_path(path)
+            )
 
         detail, facts = await self._env.store.read(work), await self._media.facts(held)
         return replace(
@@ -307,7 +312,7 @@ class Items:
         """Describe what was written; `notes` are for the user."""
         item = record.body
         if record.item is not None:
-            notes += await self._env.store.read(lambda db: note_on_others(db, record.item_id))
+            notes += await self._env.store.read(lambda db: note_on_others(db, record))
         audience = record.audience or PUBLIC
         if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
             notes = (*notes, warning)
