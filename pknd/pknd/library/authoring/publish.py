@@ -37,7 +37,7 @@ from pknd.library.authoring.sources import file_now, source_of
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.authoring.successors import replaced_by_next
 from pknd.library.authoring.web_pages import WebPage
-from pknd.social.trust.audiences import audience_label, audience_of, check_widening
+from pknd.social.trust.audiences import audience_label, audience_of, check_widening, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -190,7 +190,14 @@ def plan(
     draft, note = next_version(db, files, planned, alone, default_lang=default_lang)
     notes = [] if note is None else [note]
     if planned.left is not None and source is not None:
-        shown_too = sum(one.now != one.audience for one in attachments_of(db, [source.item], people))
+        attached = attachments_of(db, [source.item], people)
+        shown_too = sum(one.now != one.audience for one in attached)
+        if names := [
+            repr(one.item.title) for one in attached if widens(one.audience, planned.audience, people)
+        ]:
+            notes.append(
+                f"the new readers do not get {', '.join(names)}; import the note together with these files"
+            )
         notes.append(_note_on_other(audience_label(people, planned.left), source.item, shown_too))
     draft = replace(
         draft,
