@@ -17,6 +17,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.reading import read
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.file_formats import document_format
 
 _DEFAULT_SECONDS = 5.0
 _MOST_SECONDS = 600.0
@@ -53,7 +54,7 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
     here = [("fetch", "0")]
     reply = app.client.get(path_of("items", item), here)
     detail = read(ItemDetail, reply)
-    if not local and detail.text_state is TextState.UNREACHABLE:
+    if not local and _is_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
         reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")
         _fetch(app, reference, timeout)
@@ -63,6 +64,8 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
         app.print_json(reply)
         return
     source = detail.media_type == _HTML and detail.text is not None
+    if detail.document_text is not None:
+        detail = replace(detail, text=detail.document_text)
     print_lines(detail_lines(replace(detail, text=None) if source else detail, every=every))
     if source:
         app.note(
@@ -73,10 +76,20 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
     if detail.lost_original is not None:
         typed = app.typed(f"get {reference_of(detail)} -o FILE")
         app.note(f"pkn: {detail.lost_original}; {typed} looks for a copy")
-    elif detail.text_state is TextState.UNREACHABLE:
+    elif _is_missing(detail):
         app.note("the text is not on this machine, and no online peer has it")
+    elif detail.document_text or detail.missing_text:
+        what = (
+            detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"
+        )
+        app.note(f"{what}; to open it: {app.typed(f'open {reference_of(detail)}')}")
     elif detail.text_state is TextState.NONE and detail.size:
         app.note(f"the content is not a text; to open it: {app.typed(f'open {reference_of(detail)}')}")
+
+
+def _is_missing(detail: ItemDetail) -> bool:
+    is_document = document_format(detail.media_type or "", detail.name) is not None
+    return detail.text_state is TextState.UNREACHABLE or (is_document and not detail.have_payload)
 
 
 def _fetch(app: App, item: str, seconds: float) -> None:

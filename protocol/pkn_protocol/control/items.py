@@ -201,7 +201,8 @@ class ItemDetail:
     was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
     that is here and has them. `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
     at `url`. `page_text` is its readable text, on the machine that fetched it. `from_feed`: it is an entry of
-    a feed, with so many `enclosures` to download.
+    a feed, with so many `enclosures` to download. `document_text` is the text that was extracted from a
+    document, or its beginning if `document_cut`. `missing_text` says why some or all of it is missing.
     `hidden_comments` also stand in `text`, unless the request has `hidden=0`; `size` is that of the shared
     content. `source_file` is the file that the item comes from.
     """
@@ -258,6 +259,9 @@ class ItemDetail:
     page_text: str | None = None
     from_feed: bool = False
     enclosures: int = 0
+    document_text: str | None = None
+    document_cut: bool = False
+    missing_text: str | None = None
     hidden_comments: tuple[str, ...] = ()
     source_file: str | None = None
     targets: dict[str, str] = field(default_factory=dict)

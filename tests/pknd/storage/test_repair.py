@@ -222,7 +222,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     made = {
         "own_setting",  # the other devices give it again
         *("record", "replaced", "link", "handle", "tag", "device", "payload", "period_sum"),
-        *("device_retraction", "remaining_record"),
+        *("device_retraction", "remaining_record", "document_text"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
         *("whole_document", "document_words", "term_vector", "unread_document", "unread_comment", "rating"),

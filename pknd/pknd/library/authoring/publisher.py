@@ -36,7 +36,7 @@ from pknd.library.authoring.link_tables import (
     with_targets,
 )
 from pknd.library.authoring.link_targets import hrefs_of
-from pknd.library.authoring.media import described
+from pknd.library.authoring.media import described, keep_text
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
@@ -171,7 +171,7 @@ class Publisher:
         return self._config.config.keep_metadata
 
     def described(self, captured: Captured) -> Captured:
-        """Add what a recording, a film or a PDF says of itself; blocking, for a thread of the caller."""
+        """Add what a recording, a film or a document says of itself; blocking, for a thread of the caller."""
         return described(captured, self._media)
 
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
@@ -181,9 +181,8 @@ class Publisher:
         Raises:
             CaptureError, DomainError: as `make` and `check_room` do.
         """
-        analysed = analyse_items(
-            [wording_of(self.described(draft.content), self.default_lang) for draft in drafts]
-        )
+        drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
+        analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
         made = [
             self.make(draft, one, epochs.get(draft.audience))
             for draft, one in zip(drafts, analysed, strict=True)
@@ -266,6 +265,8 @@ class Publisher:
                         else:
                             put_own_file(db, _own_file(own), record=outcome.rowid)
             put_blocks(db, files, blocks)
+            for one, outcome in zip(made, outcomes, strict=True):
+                keep_text(db, outcome.rowid, one.record, one.draft.captured)
             _put_hidden(db, hidden, now)
             for one in made:
                 if one.draft.source is not None and one.draft.moved_from is not None:

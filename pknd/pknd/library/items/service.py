@@ -30,7 +30,7 @@ from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.believed import document_of, is_text
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent, Upload
 from pknd.formats.capture.files import shown as shown_path
@@ -234,7 +234,12 @@ class Items:
         held = await self._env.store.read(lambda db: find_item(db, ref))
         item = held.record.body
         # A film is fetched by those who watch it, from where they are.
-        if fetch and isinstance(item, Item) and item.payload is not None and is_text(item.payload):
+        if (
+            fetch
+            and isinstance(item, Item)
+            and item.payload is not None
+            and (is_text(item.payload) or document_of(held.record))
+        ):
             # The summary is shown even where the content would not fit.
             with contextlib.suppress(DomainError):
                 await self.contents.bring(held, timeout_s)
@@ -255,7 +260,7 @@ class Items:
 
         detail, facts = await self._env.store.read(work), await self._media.facts(held)
         return replace(
-            detail,
+            await self._media.with_document(detail, held),
             width=facts.width,
             height=facts.height,
             duration_ms=facts.duration_ms,

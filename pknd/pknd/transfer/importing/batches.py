@@ -176,8 +176,9 @@ class BatchWriter:
             if number in survey.linked:
                 survey.items[number] = one.record.item_id
             made[number] = one
-            if note is not None:
-                done.notes.append(FileNote(shown(path), note))
+            done.notes += [
+                FileNote(shown(path), said) for said in (note, draft.captured.missing_text) if said
+            ]
         self._publisher.check_room(list(made.values()))
         return made
 
