@@ -10,12 +10,12 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
-from pkn_cli.output.references import item_ref
+from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.terminal import clip, prose_columns
 from pkn_cli.reading import read
 from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import AttachmentOutcome, RetractRequest, RetractSummary
+from pkn_protocol.control.work import AttachmentOutcome, FormerReader, RetractRequest, RetractSummary
 
 _MOST_TITLES = 5
 
@@ -61,6 +61,21 @@ def _who_has(planned: RetractSummary) -> Iterator[str]:
             yield f"{number} sent to the author of a sealed item"
         else:
             yield f"{number} {harmless(audience)}"
+
+
+def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
+    """Say who may keep a retracted text."""
+    for reachable, words in (
+        (True, "former readers keep their copy until a current pkn of theirs connects to you or a reader"),
+        (False, "the retraction does not reach these people, who keep their copy"),
+    ):
+        names = [
+            claimed_name(one.name) if one.claimed else harmless(one.name)
+            for one in readers
+            if one.reachable is reachable
+        ]
+        if names:
+            app.note(f"{words}: {', '.join(names)}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -21,7 +21,13 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask, clip
 from pkn_cli.reading import read
-from pkn_cli.taking_back import attachment_lines, described, planned_retraction, retract_items
+from pkn_cli.taking_back import (
+    attachment_lines,
+    described,
+    name_former_readers,
+    planned_retraction,
+    retract_items,
+)
 from pkn_protocol.control.items import ItemDetail, Retracted
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 
@@ -87,6 +93,7 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
     done = read(RetractSummary, reply)
     deleted = count(sum(one.versions for one in done.items), "version")
     app.say(f"{count(len(done.items), 'item')} retracted, {deleted} deleted here")
+    name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
 
@@ -113,6 +120,7 @@ def _retract_one(app: App, item: str, *, yes: bool) -> None:
         return
     done = read(Retracted, reply)
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
+    name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
 

@@ -7,7 +7,7 @@ from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.kinds import Kind, Trust
-from pkn_protocol.control.work import AttachmentOutcome
+from pkn_protocol.control.work import AttachmentOutcome, FormerReader
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
@@ -90,6 +90,7 @@ class Retracted:
     retraction: str
     versions: int
     attachments: tuple[AttachmentOutcome, ...] = ()
+    former_readers: tuple[FormerReader, ...] = ()
 
 
 class TextState(StrEnum):

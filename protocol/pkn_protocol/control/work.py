@@ -167,6 +167,17 @@ class RetractRequest:
 
 
 @dataclass(frozen=True, slots=True)
+class FormerReader:
+    """A person who could read what is retracted, and is no longer in its audience. `claimed`: the name is
+    their own claim. `reachable`: the retraction can get to them; they keep the text until it does."""
+
+    id: str
+    name: str
+    claimed: bool
+    reachable: bool
+
+
+@dataclass(frozen=True, slots=True)
 class RetractedItem:
     """`id` is the item's, `versions` how many were deleted here, `retraction` the record that says so (empty
     in a dry run)."""
@@ -198,6 +209,7 @@ class RetractSummary:
     readers: int
     dry_run: bool = False
     attachments: tuple[AttachmentOutcome, ...] = ()
+    former_readers: tuple[FormerReader, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -311,9 +311,12 @@ async def _retract(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     if field(fields, "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    await face.services.items.retract(request.match_info["item"])
+    done = await face.services.items.retract(request.match_info["item"])
     back = field(fields, "back")
-    return go_to(f"/items/{back}#comments" if back else "/")
+    onward = f"/items/{back}#comments" if back else "/"
+    if done.former_readers:
+        return face.page(request, "retracted.html", readers=done.former_readers, onward=onward)
+    return go_to(onward)
 
 
 def typed_tags(typed: str) -> tuple[str, ...]:

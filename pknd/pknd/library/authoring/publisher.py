@@ -40,6 +40,7 @@ from pknd.library.authoring.media import described, keep_text
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
+from pknd.social.trust.former_readers import ingest_own
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -305,19 +306,18 @@ class Publisher:
         )
         kept = await self._sign_hidden([(record, hidden)] if hidden else [])
         now, near = self._env.now(), self._people.view.near
-        inner = None if wire is record else record
 
-        def work(db: sqlite3.Connection) -> Outcome:
-            outcome = ingest(db, wire, now=now, inner=inner, near=near)
+        def work(db: sqlite3.Connection) -> tuple[Outcome, list[Record]]:
+            outcome, travelling = ingest_own(db, self._env, record, wire, near=near)
             _put_hidden(db, kept, now)
             if along is not None:
                 _expect_added(outcome, record)
                 along(db)
-            return outcome
+            return outcome, travelling
 
-        outcome = await self._env.store.write(work)
+        outcome, travelling = await self._env.store.write(work)
         _expect_added(outcome, record)
-        self._announce([*(one.record for one in kept), wire])
+        self._announce([*(one.record for one in kept), *travelling])
         return record, outcome
 
     def announce_wire(self, records: Sequence[Record]) -> None:

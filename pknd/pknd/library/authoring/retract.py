@@ -14,6 +14,7 @@ from pkn_protocol.control.items import Retracted
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
     AttachmentOutcome,
+    FormerReader,
     Progress,
     RetractedItem,
     RetractRequest,
@@ -33,6 +34,7 @@ from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_record, split_version
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
@@ -72,10 +74,11 @@ class Retracting:
         """Retract the item or remark that a reference names; returns when its traces are erased."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
         attachments = await self._attachments([planned])
+        former = await self._former_readers([planned])
         followed = tuple([await self._follow(one) for one in attachments])
         done = await self._retract(planned)
         await self._env.store.erase_traces()
-        return Retracted(done.id, done.retraction, done.versions, attachments=followed)
+        return Retracted(done.id, done.retraction, done.versions, attachments=followed, former_readers=former)
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Retract all that a request names, the newest first; a dry run says what that is.
@@ -86,6 +89,7 @@ class Retracting:
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
         attachments = await self._attachments(planned)
+        former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
         if request.dry_run:
             told = (
@@ -93,7 +97,11 @@ class Retracting:
                 for one in planned
             )
             yield RetractSummary(
-                tuple(told), readers, dry_run=True, attachments=tuple(map(self._outcome, attachments))
+                tuple(told),
+                readers,
+                dry_run=True,
+                attachments=tuple(map(self._outcome, attachments)),
+                former_readers=former,
             )
             return
         done: list[RetractedItem] = []
@@ -108,7 +116,14 @@ class Retracting:
             yield Progress(len(done), len(planned), done[-1].title)
         if done:
             await self._env.store.erase_traces()
-        yield RetractSummary(tuple(done), readers, attachments=tuple(followed))
+        yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
+
+    async def _former_readers(self, planned: Sequence[_Planned]) -> tuple[FormerReader, ...]:
+        items, view = [(one.item, one.audience) for one in planned], self._people.view
+        found = await self._env.store.read(lambda db: former_readers(db, view, items))
+        return tuple(
+            FormerReader(did_key(one), *view.name(one), found[one]) for one in sorted(found, key=view.name)
+        )
 
     async def _attachments(self, planned: Sequence[_Planned]) -> list[Attachment]:
         items, view = [one.item for one in planned], self._people.view

@@ -1,0 +1,70 @@
+"""Retractions of items whose readers have left the audience since."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.remarks import CommentRequest
+from tests.e2e.inside import Inside, until
+from tests.e2e.machines import befriend, meet
+from tests.e2e.test_stolen_machine import keys_at, note, until_titles
+from tests.e2e.test_upkeep import rows
+
+
+async def named(author: Inside, item: str) -> dict[str, bool]:
+    """Retract an item; return the people who are named, and whether each is reachable."""
+    return {one.name: one.reachable for one in (await author.daemon.items.retract(item)).former_readers}
+
+
+async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(tmp_path: Path) -> None:
+    anna, chiara = Inside("Anna", tmp_path), Inside("Chiara", tmp_path)
+    audiences = ("trusted", "removed", "deleted", "left")
+    async with anna.running() as a:
+        async with chiara.running() as c:
+            await befriend(anna, chiara)
+            for name in audiences[1:]:
+                await a.circles.new(name, CircleRequest(("Chiara",)))
+            first = [await note(anna, f"First {to}", to) for to in audiences]
+            second = [await note(anna, to, to) for to in audiences]
+            await until_titles({*audiences, *(f"First {to}" for to in audiences)}, chiara)
+            await c.circles.leave("left")
+            await a.people.untrust("Chiara")
+            await a.circles.remove("removed", CircleRequest(("Chiara",)))
+            await a.circles.delete("deleted")
+            await until("Chiara to be out", lambda: not c.people.view.circles)
+            keys = keys_at(chiara)
+        for to in audiences[:2]:
+            assert await named(anna, await note(anna, "Never hers", to)) == {}
+        # Anna cannot know that Chiara has left the last circle.
+        assert [await named(anna, item) for item in first] == [{"Chiara": True}] * 3 + [{}]
+        async with chiara.running():
+            await meet(chiara, anna)
+            await until_titles(set(audiences), chiara)
+            for item in second:
+                await a.items.retract(item)
+            await until_titles(set(), chiara)
+            assert keys_at(chiara) == keys
+            assert len(rows(chiara, "SELECT id FROM record WHERE NOT wire")) == len(first + second)
+
+
+async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from_her(tmp_path: Path) -> None:
+    anna, bruno, xenia = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Xenia"))
+    comments = "SELECT id FROM record WHERE kind = 'comment'"
+    async with anna.running() as a, bruno.running() as b, xenia.running() as x:
+        await befriend(anna, bruno)
+        await befriend(anna, xenia)
+        await a.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await until("the circle", lambda: bool(b.people.view.circles and x.people.view.circles))
+        his, hers = await note(bruno, "His", "team"), await note(xenia, "Hers", "team")
+        comment = await b.remarks.comment(his, CommentRequest("Rash words."))
+        await until_titles({"His", "Hers"}, anna, bruno, xenia)
+        await until("the comment", lambda: bool(rows(xenia, comments)))
+        await a.circles.remove("team", CircleRequest(("Xenia",)))
+        await until("all to learn it", lambda: not (b.people.view.companions or x.people.view.circles))
+        assert await named(xenia, hers) == {"Anna": False, "Bruno": False}
+        await b.items.retract(comment.id)
+        await until("the comment to go", lambda: not rows(xenia, comments))
+        assert await named(bruno, his) == {"Xenia": True}
+        await until_titles(set(), xenia)
+        await until_titles({"Hers"}, anna, bruno)
