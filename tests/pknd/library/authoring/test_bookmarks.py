@@ -70,7 +70,7 @@ async def test_other_readers_get_a_private_note_only_if_it_is_given_again(tmp_pa
         assert not shown.text and not shown.tags
         for audience in ("trusted", "public"):
             whole = await items.publish(
-                PublishRequest(url=URL, text="table", tags=("sea",), audience=audience)
+                PublishRequest(url=URL, text="table", tags=("sea",), audience=audience, widen=True)
             )
             shown = await items.show(whole.item, fetch=False, timeout_s=1)
             assert (shown.text, shown.tags) == ("table", ("sea",))
