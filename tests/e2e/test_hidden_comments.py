@@ -42,7 +42,7 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
         assert bruno.pkn("show", offer)["text"] == "# Offer\n\nWe ask for ten euros.\n\n"
         assert anna.pkn("import", str(vault), "--to", "public", "--yes")["imported"] == 0
 
-        anna.pkn("edit", offer, "--tag", "money")
+        assert "old versions stay readable" in anna.run("edit", offer, "--tag", "money").stderr
         said = anna.pkn("comment", offer, "Agreed. %%qqsaid%%")
         wait_for("the comment", lambda: bool(bruno.pkn("show", offer)["comments"]))
         assert anna.pkn("show", offer)["text"] == OFFER

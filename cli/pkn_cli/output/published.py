@@ -21,6 +21,14 @@ def print_published(app: App, item: Published) -> None:
     parts = [harmless(item.kind), *([size(item.size)] if item.size else []), _readers(item)]
     # The item's own reference: that of a version changes with each edit.
     _print(app, item, item_ref(item.item), parts)
+    if (
+        item.item not in (None, "", item.id)
+        and item.audience != "private"
+        and item.kind != "comment"
+        and not item.unchanged
+    ):
+        drop = app.typed(f"history {item_ref(item.item or item.id)} --drop-old")
+        app.note(f"its old versions stay readable; to drop them: {drop}")
 
 
 def print_remark(app: App, remark: Remark, what: str) -> None:

@@ -175,7 +175,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
     if first is None:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            "its first version was dropped, or is not on this machine",
+            "its first version is not on this machine; its author may have dropped it",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.id)}),
         )
     return first

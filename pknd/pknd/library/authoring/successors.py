@@ -16,7 +16,7 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
-from pknd.library.authoring.references import find_item, split_version, version_numbers
+from pknd.library.authoring.references import find_item, version_numbers
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.owners import owner_of
@@ -42,10 +42,6 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
     item = check_may_continue(db, held, me)
     found = versions(db, held.record.item_id)
     heads = [one.record.id for one in found if one.head]
-    if not (held.head or request.restore or request.base or split_version(ref)[1]):
-        # The reference that an earlier edit printed must not bring back the text of then.
-        held = next((one for one in found if one.head), held)
-        item = check_may_continue(db, held, me)
     kind = kind_after(db, held)
     if request.base is not None:
         base = next((one for one in found if cid_text(one.record.id) == request.base), None)
@@ -147,14 +143,12 @@ def note_on_others(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Tell what the readers of an edited item can still see."""
-    if written.audience == PRIVATE:
-        return ()
-    step = NextStep(Step.DROP_VERSIONS, {"item": cid_text(written.item_id)})
-    notes: list[str] = [Notice("its old versions stay readable", step)]
+    """Tell that earlier programs hide other people's edits of a page that began as something else."""
     first = get(db, written.item_id)
-    if first is not None and first.record.kind != written.kind == ItemKind.PAGE:
-        notes.append(
-            f"it began as a {first.record.kind}, so an older pkn shows only its first author's edits"
-        )
-    return tuple(notes)
+    if (
+        written.audience != PRIVATE
+        and first is not None
+        and first.record.kind != written.kind == ItemKind.PAGE
+    ):
+        return (f"it began as a {first.record.kind}, so an older pkn shows only its first author's edits",)
+    return ()
