@@ -27,7 +27,7 @@ from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versio
 from pknd.storage.store.rows import parts, select_in
 from pknd.storage.store.sources.web_pages import web_pages
 
-SCHEMA_VERSION = 21
+SCHEMA_VERSION = 23
 """Raised with each migration: an older program refuses a home that a newer one has written."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
