@@ -71,8 +71,11 @@ class OldVersions:
     async def alerts(self) -> list[Alert]:
         """Name the user's items whose readers got hidden comments from an earlier program."""
         store, found = self._env.store, dict[Cid, str]()
-        own = f"SELECT rowid FROM record WHERE author = ? AND kind IN ({ITEM_KIND_LIST}) AND audience IS NOT ?"  # noqa: S608
-        rows = await store.read(lambda db: [row for (row,) in db.execute(own, (self._env.keys.author, PRIVATE))])
+        own = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
+        own += f"({ITEM_KIND_LIST})"
+        rows = await store.read(
+            lambda db: [row for (row,) in db.execute(own, (self._env.keys.author, PRIVATE))]
+        )
         for at in range(0, len(rows), _READ_AT_ONCE):
             found |= await store.read(partial(self._with_comments, rows=rows[at : at + _READ_AT_ONCE]))
         alerts = [
@@ -93,7 +96,9 @@ class OldVersions:
         found = versions(db, item)
         others = [one for one in found if one.record.author != me]
         if len(others) == len(found):
-            raise DomainError(ErrorCode.NOT_YOURS, "you wrote no version of this item", "ask its author to drop them")
+            raise DomainError(
+                ErrorCode.NOT_YOURS, "you wrote no version of this item", "ask its author to drop them"
+            )
         heads = [one for one in found if one.head]
         if len(heads) != 1:
             step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})

@@ -37,7 +37,9 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
         note_erased(db, drop, rows)
     if (kept := about_of(drop)) is not None:
         # Otherwise the file would come again as a new item.
-        db.executemany("UPDATE source SET record = ? WHERE item = ? AND record = ?", [(kept, item, cid) for cid in gone])
+        db.executemany(
+            "UPDATE source SET record = ? WHERE item = ? AND record = ?", [(kept, item, cid) for cid in gone]
+        )
     removal = remove_records(db, rows)
     if rows:
         erasure_needed(db)
@@ -72,5 +74,8 @@ def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:
 
 def items_of_dropped(db: sqlite3.Connection, low: bytes, high: bytes) -> list[Cid]:
     """Find up to two items with a dropped version in a range of ids. A stranger could name any id."""
-    query = f"SELECT DISTINCT item FROM {DROPS} AND old >= ? AND old <= ? AND item NOT NULL AND {BY_KNOWN} LIMIT 2"  # noqa: S608
+    query = (
+        f"SELECT DISTINCT item FROM {DROPS} AND old >= ? AND old <= ?"  # noqa: S608
+        f" AND item NOT NULL AND {BY_KNOWN} LIMIT 2"
+    )
     return [Cid(item) for (item,) in db.execute(query, (low, high))]
