@@ -16,7 +16,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
     folder, chance = tmp_path / "papers", random.Random(1)
     folder.mkdir()
     for suffix, make in MAKERS.items():
-        (folder / f"plan{suffix}").write_bytes(make("The wheelbarrow is lent."))
+        (folder / f"plan{suffix}").write_bytes(make(f"The wheelbarrow is lent, says the {suffix}"))
     words = ["".join(chance.choices(string.ascii_lowercase, k=9)) for _ in range(3000)]
     long = docx(" ".join([*words, *words, "quince", "jelly"]), {"word/film": chance.randbytes(2**21)})
     (folder / "almanac.docx").write_bytes(long)

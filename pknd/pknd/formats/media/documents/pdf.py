@@ -6,7 +6,7 @@ import re
 from contextlib import closing
 from typing import BinaryIO
 
-from pypdfium2 import PdfDocument, PdfiumError, raw
+from pypdfium2 import PdfDocument, PdfiumError, raw  # type: ignore[import-untyped]
 
 from pknd.formats.capture.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, Unreadable

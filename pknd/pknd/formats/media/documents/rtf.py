@@ -41,6 +41,6 @@ def _encoding(head: str) -> str:
 
 
 def _plain(source: str, encoding: str) -> str:
-    text: str = rtf_to_text(source, encoding, "replace")
+    text: str = rtf_to_text(source, encoding, "replace")  # type: ignore[no-untyped-call]
     # Characters beyond 16 bits come as two halves.
     return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
