@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, record_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile, Record, Retraction, Vouch
@@ -28,7 +29,7 @@ def removal(person: Person, device: Ed25519Key) -> Record:
 
 
 def of_each_kind(person: Person) -> Iterator[Record]:
-    padding = {"padding": os.urandom(12_000)}
+    padding: dict[str, Value] = {"padding": os.urandom(12_000)}
     device, other = (Ed25519Key.from_seed(os.urandom(32)) for _ in range(2))
     yield person.record("retraction", Retraction(), item=record_cid(os.urandom(32)), extra=padding)
     yield person.record("profile", Profile("Bruno"), extra=padding)

@@ -101,8 +101,9 @@ def _scopes(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[byt
     """Find the tags under which an item or remark is sealed, each with the time of its first record."""
     return dict(
         db.execute(
-            "SELECT scope, min(time) FROM record WHERE audience = ?2 AND (item = ?1 OR id = ?1"
-            " OR rowid IN (SELECT record FROM replaced WHERE old = ?1)) GROUP BY scope",
+            "SELECT scope, min(time) FROM record WHERE inner IN"
+            " (SELECT rowid FROM record WHERE audience = ?2 AND (item = ?1 OR id = ?1"
+            " OR rowid IN (SELECT record FROM replaced WHERE old = ?1))) GROUP BY scope",
             (item, audience),
         )
     )

@@ -37,3 +37,14 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
 
     item = await published(anna, "# A letter", "Bruno")
     assert "Only you and Bruno can read this." in (await browser.get(f"/items/{item}"))[1]
+
+
+async def test_taking_back_names_former_readers(anna: Inside, browser: Browser) -> None:
+    for name in ("Bruno", "Chiara"):
+        await anna.daemon.people.trust(did_key(Person(name).author), petname=name)
+    item = await published(anna, "# Rash words", "trusted")
+    await anna.daemon.people.untrust("Bruno")
+    await anna.daemon.people.block("Chiara")
+    _, page = await browser.send(f"/items/{item}/retract", sure="yes")
+    assert "Bruno</a> keeps it until" in page
+    assert "Chiara</a> keeps it, because" in page
