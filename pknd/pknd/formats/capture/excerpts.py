@@ -10,6 +10,8 @@ EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_CHARS = (1024, 8192)
 """The second is for texts that begin with badges or long addresses."""
+_BRACKETED = re.compile(r"\[([^\[\]]+)\]")
+_DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 
@@ -20,6 +22,12 @@ def markdown_excerpt(text: str, title: str) -> str:
         plain = plain_prose(text[:length])
         if len(text) <= length or len(plain) > 2 * EXCERPT_CHARS:
             break
+    if "[" in plain:
+        # [Words] are a link if any later line defines them.
+        labels = {label.casefold() for label in _DEFINED.findall(text)}
+        plain = _BRACKETED.sub(
+            lambda one: one[1] if " ".join(one[1].casefold().split()) in labels else one[0], plain
+        )
     return excerpt_of(plain, title)
 
 

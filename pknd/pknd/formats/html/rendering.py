@@ -120,6 +120,9 @@ def _wiki_link(state: StateInline, silent: bool) -> bool:
     found = _WIKI.match(state.src, state.pos)
     if found is None:
         return False
+    if WEB.match(state.env.get("references", {}).get(found[2].upper(), {}).get("href", "")):
+        # A citation such as [[1]], whose address the text defines.
+        return False
     if not silent:
         target, _, shown = found[2].partition("|")
         token = state.push("wiki_link", "", 0)

@@ -25,7 +25,8 @@ from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.survey import Survey, Surveyed
 
 _NAMED_LINKS = 5
-_OTHER_PROGRAM = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[\w+://")
+_NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
+"""Addresses for other programs, and citations such as [[1]]."""
 _BATCH = 100
 _BATCH_BYTES = 32 * 1024 * 1024
 """As an import's."""
@@ -62,7 +63,7 @@ def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Pl
 def dead_links(survey: Survey, numbers: Iterable[int]) -> Iterator[FileNote]:
     """Tell of the links in notes that mean no imported file."""
     for one in map(survey.files.__getitem__, numbers):
-        dead = [href for href, target in one.targets if target is None and not _OTHER_PROGRAM.match(href)]
+        dead = [href for href, target in one.targets if target is None and not _NO_FILE.match(href)]
         if dead and not one.is_shown:
             named = ", ".join(f'"{href}"' for href in dead[:_NAMED_LINKS]) + (
                 ", …" if dead[_NAMED_LINKS:] else ""

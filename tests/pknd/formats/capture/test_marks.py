@@ -39,3 +39,7 @@ def test_an_excerpt_of_a_released_program_is_shown_without_marks() -> None:
 @given(st.text("ab *_<>[]()\\&;#|~=", min_size=1))
 def test_any_code_stays(code: str) -> None:
     assert plain_inline(f"*the* `{code}`") == f"the {code}"
+
+
+def test_brackets_stay_unless_they_are_a_link() -> None:
+    assert markdown_excerpt("[Tides] [sic]\n\n[tides]: t.md", "") == "Tides [sic]"
