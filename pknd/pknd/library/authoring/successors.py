@@ -58,7 +58,7 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         )
     elif held.head and not request.restore:
         heads = [held.record.id]
-    if request.kind not in (None, kind) and not _is_own(db, held, me):
+    if request.kind not in (None, str(kind)) and not _is_own(db, held, me):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
     return Continued(
         held, item, replaced_by(found, heads or [held.record.id]), ItemKind(request.kind or kind)
