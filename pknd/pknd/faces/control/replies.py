@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import json
+import os
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 from typing import Any
@@ -12,6 +14,7 @@ from aiohttp import web
 
 from pkn_protocol.control.codec import Json, to_json
 from pkn_protocol.control.errors import ErrorBody, ErrorCode, ErrorReply, http_status
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.stream import StreamEvent
 from pknd.base import log
@@ -23,6 +26,18 @@ _JSON = "application/json"
 _NDJSON = "application/x-ndjson"
 # How long the work behind streams and acts may take to end when the daemon stops; it has 2 s in all.
 CLOSE_SECONDS = 0.7
+_FILE_MISHAPS = {
+    number: (code, hint)
+    for numbers, code, hint in (
+        ((errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ELOOP), ErrorCode.CONFLICT, "check the path"),
+        ((errno.ENAMETOOLONG, errno.EILSEQ, errno.EEXIST), ErrorCode.CONFLICT, "choose another name"),
+        ((errno.EACCES, errno.EPERM, errno.EROFS), ErrorCode.CONFLICT, "check its permissions"),
+        ((errno.EIO, errno.ESTALE, errno.ENODEV), ErrorCode.CONFLICT, "check its drive"),
+        ((errno.ENOSPC, errno.EDQUOT, errno.EFBIG), ErrorCode.NO_ROOM, "make room on its drive"),
+    )
+    for number in numbers
+}
+"""What can happen to any file at any moment, also between a check and its use."""
 
 
 def reply(shape: object, status: int = 200) -> web.Response:
@@ -119,10 +134,24 @@ async def _write(response: web.StreamResponse, event: dict[str, Json]) -> None:
 
 def explained(error: Exception, request: web.Request) -> ErrorBody:
     """Describe any error for the user; an unexpected one is logged and named by its id in the log."""
+    if isinstance(error, ExceptionGroup):
+        # Tasks that work side by side fail together. Each fault among their errors gets into the log.
+        first, *_ = [explained(one, request) for one in error.exceptions]
+        return first
     if isinstance(error, DomainError):
         return error.body()
     if isinstance(error, TimeoutError):
         return ErrorBody(ErrorCode.TIMED_OUT, "it took too long", "try again, or allow more time")
+    if isinstance(error, UnicodeEncodeError) and error.encoding == "utf-8":
+        # Python carries other bytes of a command line or a file name as lone surrogates.
+        near = error.object[max(0, error.start - 20) : error.start + 20].encode(errors="replace").decode()
+        return ErrorBody(ErrorCode.BAD_REQUEST, f"{near!r} is not UTF-8", "write it in UTF-8")
+    if isinstance(error, OSError) and error.errno in _FILE_MISHAPS:
+        code, hint = _FILE_MISHAPS[error.errno]
+        is_named = isinstance(error.filename, str | bytes | os.PathLike)
+        name = os.fsencode(error.filename).decode(errors="replace") if is_named else "a file"
+        log.event("control.file_mishap", LogLevel.WARNING, path=request.path, reason=error.strerror)
+        return ErrorBody(code, f"{name} cannot be used: {error.strerror}", hint)
     identifier = log.failure("control.failed", error, method=request.method, path=request.path)
     return DomainError(
         ErrorCode.INTERNAL, f"pknd failed (error {identifier})", NextStep(Step.SHOW_LOG)

@@ -17,6 +17,8 @@ from pknd.formats.capture.own_database import refuse_database
 BODY_BYTES = 64 * 1024
 # A text typed or piped in travels in the body; what is longer is published as a file, by its path.
 TEXT_BODY_BYTES = 16 * 1024 * 1024
+# SQLite has no larger integers.
+_NUMBER_BITS = 63
 
 _Shape = TypeVar("_Shape")
 
@@ -56,10 +58,19 @@ async def _body(request: web.Request, most_bytes: int, shorter: str) -> bytes:
 
 def _parsed(body: bytes) -> Json:
     try:
-        value: Json = json.loads(body.decode("utf-8"), parse_constant=_refuse_constant)
+        value: Json = json.loads(body.decode("utf-8"), parse_constant=_refuse_constant, parse_int=_whole)
     except (ValueError, RecursionError) as error:
         raise DomainError(ErrorCode.BAD_REQUEST, f"the body is not JSON: {error}") from None
     return value
+
+
+def _whole(digits: str) -> int:
+    number = int(digits)
+    if number.bit_length() > _NUMBER_BITS:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, f"the number {digits[:40]} is too large", "give a smaller one"
+        )
+    return number
 
 
 def _refuse_constant(name: str) -> NoReturn:

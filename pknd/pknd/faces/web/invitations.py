@@ -20,10 +20,10 @@ _MODULE_PIXELS = 6
 def routes() -> list[web.RouteDef]:
     return [
         web.post("/invitations", _invite),
-        web.get(r"/invitations/{number:\d+}", _show),
-        web.post(r"/invitations/{number:\d+}/remove", _remove),
+        web.get(r"/invitations/{number:\d{1,15}}", _show),
+        web.post(r"/invitations/{number:\d{1,15}}/remove", _remove),
         web.post("/connect", _connect),
-        web.post(r"/joins/{number:\d+}/give-up", _give_up),
+        web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up),
     ]
 
 

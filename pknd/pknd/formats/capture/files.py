@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import stat
 from dataclasses import replace
 from pathlib import Path
 from typing import IO
@@ -36,6 +35,7 @@ from pknd.formats.capture.media import (
     text_type,
 )
 from pknd.formats.capture.own_database import refuse_database
+from pknd.formats.capture.regular_files import NotRegular, open_regular
 from pknd.formats.capture.shortcuts import address_in
 from pknd.formats.capture.stated_fields import narrowed
 from pknd.formats.capture.texts import capture_data, capture_page, capture_plain
@@ -56,19 +56,19 @@ def capture_file(path: Path) -> Captured:
     """
     refuse_database(path)
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        file = open_regular(path)
+    except NotRegular:
+        raise CaptureError(
+            "not-a-file", f"{shown(path)} is not a regular file", "name a file, or import a folder"
+        ) from None
     except FileNotFoundError:
         raise CaptureError("not-found", f"{shown(path)} does not exist", "check the path") from None
     except OSError as error:
         raise CaptureError(
             "unreadable", f"{shown(path)} cannot be read: {error.strerror}", "check its permissions"
         ) from error
-    with os.fdopen(descriptor, "rb", closefd=True) as file:
+    with file:
         about = os.fstat(file.fileno())
-        if not stat.S_ISREG(about.st_mode):
-            raise CaptureError(
-                "not-a-file", f"{shown(path)} is not a regular file", "publish files or folders"
-            )
         try:
             captured = with_noted_fields(_capture(path, file, about.st_size), path)
         except OSError as error:

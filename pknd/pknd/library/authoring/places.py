@@ -20,7 +20,7 @@ def canonical(path: Path) -> Path:
 
     `/tmp/notes` and `/private/tmp/notes` are thus the same folder.
     """
-    if path.is_dir():
+    if os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises for a closed folder or too long a name
         return _folder(path)
     folder = _folder(path.parent)
     return folder / (_name_on_disk(folder, path.name) if sys.platform == "darwin" else path.name)

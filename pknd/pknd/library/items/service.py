@@ -360,6 +360,6 @@ def _cursor(text: str | None) -> tuple[int, int] | None:
     if text is None:
         return None
     time, _, row = text.partition(".")
-    if not (time.isdigit() and row.isdigit() and len(text) < 40):
+    if not (all(part.isdecimal() and len(part) < 19 for part in (time, row))):
         raise DomainError(ErrorCode.BAD_REQUEST, "the cursor does not come from an earlier page")
     return int(time), int(row)

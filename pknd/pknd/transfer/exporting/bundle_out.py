@@ -21,6 +21,7 @@ from pkn_protocol.records.walk import PayloadWalk
 from pknd.base.disk import set_aside, sync_file, sync_path
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
+from pknd.formats.capture.regular_files import open_regular
 from pknd.library.items.content_reader import ContentReader
 from pknd.social.people.service import People
 from pknd.social.trust.circles import PUBLIC, TRUSTED
@@ -205,7 +206,7 @@ def _check(path: Path) -> None:
         DomainError: it is another file, or a folder.
     """
     try:
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             head = file.read(_HEAD_BYTES)
     except FileNotFoundError:
         return

@@ -28,6 +28,7 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
+from pknd.formats.capture.regular_files import open_regular
 from pknd.formats.capture.tags import clean_tags
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
@@ -234,7 +235,7 @@ class FeedService:
 
     def _listed(self, path: Path) -> list[ListedFeed]:
         try:
-            with path.open("rb") as file:
+            with open_regular(path) as file:
                 data = file.read(LIMITS.most_bytes + 1)
         except OSError as error:
             raise DomainError(

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pknd.formats.capture.regular_files import open_regular
 
 _READ_BYTES = 1024 * 1024
 _ATTACHED_TEXTS = (".txt", ".html", ".htm")
@@ -50,8 +51,7 @@ def _may_name(text: bytes, path: str) -> bool:
 
 def _text(path: str) -> bytes:
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
-        with os.fdopen(descriptor, "rb") as file:
+        with open_regular(path) as file:
             return file.read(_READ_BYTES).lower()
     except OSError:
         return b""

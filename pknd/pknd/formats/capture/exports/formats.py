@@ -32,6 +32,7 @@ from pknd.formats.capture.exports.zips import (
     open_zip,
     visible_files,
 )
+from pknd.formats.capture.regular_files import open_regular
 
 _TEXT_BYTES = 16 * 1024 * 1024
 _XML = (
@@ -108,9 +109,7 @@ def recognise(path: Path) -> Format | None:
 def read_head(path: Path) -> bytes:
     """Read the beginning of a regular file. The import reports files that cannot be read."""
     try:
-        if not path.is_file():
-            return b""
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             return file.read(HEAD_BYTES)
     except OSError:
         return b""
@@ -130,7 +129,7 @@ def format_of_text(text: str) -> Format | None:
 def is_feed_list(path: Path) -> bool:
     """Tell whether a file is a list of feeds (OPML); an outline without feeds is none. Blocking."""
     try:
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             head = file.read(HEAD_BYTES)
             is_outline = _OPML.match(head_text(head)) is not None
             return is_outline and b"xmlurl" in (head + file.read(_TEXT_BYTES)).replace(b"\0", b"").lower()
