@@ -1,0 +1,104 @@
+"""All machines meet, and each is compared with the model."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from tests.e2e.harness import wait_for
+from tests.life.machine import Machine
+from tests.life.model import Audience, Item, Role, Text
+from tests.life.world import MARKER, World
+
+
+def meet(world: World) -> None:
+    world.tell("all meet")
+    for machine in world.machines.values():
+        world.start(machine)
+    for check in (_knows_its_groups, _has_enough, _has_no_more, _logged_no_error):
+        for machine in world.machines.values():
+            check(world, machine)
+    world.model.all_have_met()
+
+
+def try_other_ways_out(world: World, machine: Machine) -> None:
+    """Exports for the web have public texts alone, and asking everybody brings nothing forbidden."""
+    out = world.folder / f"{machine.name}-web"
+    out.mkdir()
+    machine.ask("POST", "export", "site", path=str(out / "site"), everybody=True, timeout_ms=500)
+    machine.ask("POST", "export", "bundle", path=str(out / "all.car"), everybody=True, timeout_ms=500)
+    machine.ask("POST", "export", "feed", path=str(out / "feed.xml"), choice={"everybody": True})
+    public = {text.marker for item, text in _texts(world) if item.audience.name == "public"}
+    assert {marker: path for marker, path in _markers_in(out).items() if marker not in public} == {}
+    for marker in _forbidden(world, machine):
+        assert not machine.find(marker, "everyone"), f"{machine.name} finds {marker}"
+
+
+def _knows_its_groups(world: World, machine: Machine) -> None:
+    def knows(group: Audience) -> bool:
+        return machine.members(group) == {world.machines[member].key for member in group.members}
+
+    for group in world.model.groups:
+        if machine.person in (group.people if group.is_circle else {group.owner}):
+            wait_for(f"{machine.name} to know {group}", partial(knows, group))
+
+
+def _has_enough(world: World, machine: Machine) -> None:
+    """Readers get their texts and keep them, until a retraction comes."""
+
+    def has(item: Item, text: Text) -> bool:
+        is_current = text is item.versions[-1]
+        return machine.shows(item, text) and (not is_current or bool(machine.find(text.marker)))
+
+    def lacks(item: Item, text: Text) -> bool:
+        return not machine.shows(item, text) and not machine.find(text.marker)
+
+    for item, text in _texts(world):
+        is_owed = world.model.is_owed(item, text, machine.person)
+        if item.retracted_at is not None:
+            if is_owed and text.role is not Role.COMMENT:
+                wait_for(f"{machine.name} to delete {text}", partial(lacks, item, text))
+        elif text in item.versions[:-1]:
+            continue
+        elif is_owed:
+            wait_for(f"{machine.name} to get {text}", partial(has, item, text))
+            machine.seen.add(text.marker)
+        elif item.audience.is_circle and text.marker in machine.seen:
+            assert machine.shows(item, text), f"{machine.name} has lost {text}"
+
+
+def _has_no_more(world: World, machine: Machine) -> None:
+    on_disk = _markers_in(machine.home)
+    for marker in _forbidden(world, machine):
+        assert marker not in on_disk, f"{on_disk[marker]} has {marker}"
+    for item, text in _texts(world):
+        if machine.person not in text.may:
+            assert not machine.shows(item, text), f"{machine.name} reads {text}"
+
+
+def _logged_no_error(world: World, machine: Machine) -> None:
+    lines = machine.log_path.read_text().splitlines()
+    signs = ("level=error", "Traceback", "event=peer.violation")
+    assert [line for line in lines if any(sign in line for sign in signs)] == [], machine.name
+
+
+def _texts(world: World) -> list[tuple[Item, Text]]:
+    return [(item, text) for item in world.model.items for text in item.texts]
+
+
+def _forbidden(world: World, machine: Machine) -> list[str]:
+    secrets = [marker for marker, person in world.model.secrets.items() if person != machine.person]
+    return secrets + [text.marker for _, text in _texts(world) if machine.person not in text.may]
+
+
+def _markers_in(folder: Path) -> dict[str, Path]:
+    found = {}
+    for parent, _, names in os.walk(folder):
+        for path in (Path(parent, name) for name in names):
+            # The daemon runs, and may delete a file meanwhile.
+            with suppress(FileNotFoundError):
+                if path.is_file():
+                    found |= {marker.decode(): path for marker in MARKER.findall(path.read_bytes())}
+    return found

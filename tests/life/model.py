@@ -1,0 +1,167 @@
+"""Who may read what, by the manual alone. Nothing here asks a daemon.
+
+Every text has a marker word of its own, and two sets of people: those who may have it, and those who must.
+They differ by the limits that the manual names, such as a machine that has not heard of a removal yet.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from pathlib import Path
+
+PERSON_AT = {"anna": "anna", "laptop": "anna", "bruno": "bruno", "chiara": "chiara", "dario": "dario"}
+PEOPLE = sorted(set(PERSON_AT.values()))
+CIRCLE_OWNERS = {"garden": "anna", "choir": "bruno"}
+
+
+@dataclass(eq=False)
+class Audience:
+    """An owner and the members. News of a change takes a while, so each machine `surely` counts some people
+    as members, and `perhaps` some more."""
+
+    name: str
+    owner: str
+    members: set[str] = field(default_factory=set)
+
+    def __post_init__(self) -> None:
+        self.become_known()
+
+    @property
+    def people(self) -> set[str]:
+        return self.members | {self.owner}
+
+    @property
+    def is_circle(self) -> bool:
+        return self.name in CIRCLE_OWNERS
+
+    def become_known(self) -> None:
+        self.surely = {machine: set(self.people) for machine in PERSON_AT}
+        self.perhaps = {machine: set(self.people) for machine in PERSON_AT}
+
+    def is_settled(self, machine: str, person: str) -> bool:
+        return (person in self.surely[machine]) == (person in self.perhaps[machine])
+
+
+class Role(Enum):
+    VERSION = auto()
+    COMMENT = auto()
+    ATTACHMENT = auto()
+
+
+@dataclass(eq=False)
+class Text:
+    marker: str
+    id: str
+    role: Role
+    author: str
+    step: int
+    may: set[str]
+    must: set[str]
+
+
+@dataclass(eq=False)
+class Item:
+    id: str
+    author: str
+    audience: Audience
+    kind: str = "note"
+    file: Path | None = None
+    texts: list[Text] = field(default_factory=list)
+    up_to_date: set[str] = field(default_factory=set)
+    """Machines that are known to have the current version."""
+    retracted_at: int | None = None
+
+    @property
+    def versions(self) -> list[Text]:
+        return [text for text in self.texts if text.role is Role.VERSION]
+
+
+class Model:
+    def __init__(self) -> None:
+        self.step = 0
+        self.trusted = {person: Audience("trusted", person) for person in PEOPLE}
+        self.circles = {name: Audience(name, owner) for name, owner in CIRCLE_OWNERS.items()}
+        self.items: list[Item] = []
+        self.secrets: dict[str, str] = {}
+        """Markers that were never shared, each with the person who wrote it."""
+
+    @property
+    def groups(self) -> list[Audience]:
+        return [*self.trusted.values(), *self.circles.values()]
+
+    def audiences(self, machine: str) -> list[Audience]:
+        """List what can be chosen at a machine, beside single people."""
+        me = PERSON_AT[machine]
+        circles = [circle for circle in self.circles.values() if me in circle.surely[machine]]
+        return [Audience("public", me, set(PEOPLE)), Audience("private", me), self.trusted[me], *circles]
+
+    def at_hand(self, machine: str) -> list[Item]:
+        """List the items that the user of a machine can act on."""
+        return [
+            item
+            for item in self.items
+            if item.retracted_at is None
+            and machine in item.up_to_date
+            and self.is_owed(item, item.versions[-1], PERSON_AT[machine])
+            and PERSON_AT[machine] in item.audience.surely[machine]
+        ]
+
+    def is_owed(self, item: Item, text: Text, person: str) -> bool:
+        """Tell whether a person must have a text. Outside circles, machines keep only trusted authors."""
+        is_kept = item.audience.is_circle or {item.author, text.author} <= self.trusted[person].people
+        return is_kept and person in text.must
+
+    def write(self, machine: str, item: Item, role: Role, marker: str, record: str) -> None:
+        author, audience = PERSON_AT[machine], item.audience
+        may, must = set(audience.perhaps[machine]), set(audience.surely[machine])
+        if not item.texts:
+            self.items.append(item)
+        elif role is Role.COMMENT or author != item.author:
+            must &= item.versions[0].must
+        if role is Role.COMMENT:
+            may = may.union(*(version.may for version in item.versions))
+        if role is Role.VERSION:
+            item.up_to_date = {machine}
+        item.texts.append(Text(marker, record, role, author, self.step, may, must))
+
+    def admit(self, machine: str, group: Audience, person: str, *, past: bool) -> None:
+        group.members.add(person)
+        group.surely[machine].add(person)
+        for believed in group.perhaps.values():
+            believed.add(person)
+        for item, text in self._texts_for(group) if past else ():
+            text.may.add(person)
+            if text.author == item.author == group.owner in text.must and item.retracted_at is None:
+                text.must.add(person)
+
+    def remove(self, machine: str, group: Audience, person: str) -> None:
+        group.members.remove(person)
+        group.perhaps[machine].remove(person)
+        for believed in group.surely.values():
+            believed.discard(person)
+        for item, text in self._texts_for(group):
+            text.must.discard(person)
+            if person in (item.author, text.author):
+                # A former member's work stays where it is, but is not passed on.
+                text.must.clear()
+
+    def set_back(self, machine: str, step: int) -> None:
+        """A machine has lost what happened after a step. It gets back what another machine must have."""
+        me = PERSON_AT[machine]
+        others = {person for other, person in PERSON_AT.items() if other != machine}
+        for item in self.items:
+            lost = [text for text in item.texts if max(text.step, item.retracted_at or 0) >= step]
+            if not all(any(self.is_owed(item, text, other) for other in others) for text in lost):
+                for text in item.texts:
+                    text.must -= set(PEOPLE) if me in (item.author, text.author) else {me}
+
+    def all_have_met(self) -> None:
+        for group in self.groups:
+            group.become_known()
+        for item in self.items:
+            current = item.versions[-1]
+            item.up_to_date = {at for at, person in PERSON_AT.items() if self.is_owed(item, current, person)}
+
+    def _texts_for(self, group: Audience) -> list[tuple[Item, Text]]:
+        return [(item, text) for item in self.items if item.audience is group for text in item.texts]

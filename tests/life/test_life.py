@@ -1,0 +1,61 @@
+"""Five real daemons live at random. Nobody reads too much, and readers get and keep what is theirs."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.life.checks import meet, try_other_ways_out
+from tests.life.steps import STEPS, NothingToDo, Step
+from tests.life.world import World
+
+STEPS_BETWEEN_MEETINGS = 15
+LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
+
+
+def live(folder: Path, seed: int, rounds: int) -> set[Step]:
+    """Take each step as often a round as its weight says, in a random order. Return those that were taken."""
+    taken = set()
+    with closing(World(folder, seed)) as world:
+        world.begin()
+        meet(world)
+        steps = list(Counter(STEPS).elements()) * rounds
+        world.chance.shuffle(steps)
+        for step in steps:
+            world.model.step += 1
+            if take(world, step):
+                taken.add(step)
+            if world.model.step % STEPS_BETWEEN_MEETINGS == 0:
+                meet(world)
+        meet(world)
+        for machine in world.machines.values():
+            try_other_ways_out(world, machine)
+        meet(world)
+    return taken
+
+
+def take(world: World, step: Step) -> bool:
+    """Take a step at the first machine where it is possible. Machines that are off tend to stay so."""
+    machines = world.machines.values()
+    for machine in sorted(machines, key=lambda one: world.chance.random() + 0.2 * (one.process is None)):
+        world.start(machine)
+        try:
+            step(world, machine)
+        except NothingToDo:
+            continue
+        return True
+    return False
+
+
+def test_a_short_life(tmp_path: Path) -> None:
+    assert live(tmp_path, seed=1, rounds=1) == set(STEPS), "choose a seed that takes every step"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", LONG_SEEDS)
+def test_a_long_life(tmp_path: Path, seed: int) -> None:
+    live(tmp_path, seed, rounds=5)

@@ -1,0 +1,90 @@
+"""Four people on five machines, with the model of their life."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import re
+import time
+from functools import partial
+from pathlib import Path
+
+from pkn_cli.failures import Failure
+from pknd.network.devices.joining import DeviceJoin, device_invitation
+from pknd.storage.home import open_home
+from tests.e2e.harness import wait_for
+from tests.life.machine import Machine
+from tests.life.model import PEOPLE, PERSON_AT, Model
+
+_LETTERS = "bcdfghklmnp"
+MARKER = re.compile(f"qz[{_LETTERS}]{{10}}".encode())
+"""No stemmer changes such a word, and no two are a typing error apart."""
+
+
+class World:
+    """The seed fixes all choices, but neither keys nor timing."""
+
+    def __init__(self, folder: Path, seed: int) -> None:
+        self.folder = folder
+        self.chance = random.Random(seed)
+        self.model = Model()
+        self.machines = {name: Machine(name, folder) for name in PERSON_AT}
+
+    def begin(self) -> None:
+        """Everybody trusts everybody, and each circle has two members."""
+        for person in PEOPLE:
+            self.start(self.machines[person])
+        for group in self.model.groups:
+            owner, others = self.machines[group.owner], others_than(group.owner)
+            group.members = set(self.chance.sample(others, 2) if group.is_circle else others)
+            if group.is_circle:
+                owner.ask("POST", "circles", group.name, "new", people=sorted(group.members))
+            else:
+                for other in others:
+                    owner.admit(group, self.machines[other], past=True)
+        for machine in self.machines.values():
+            if machine.name != machine.person:
+                self._join(machine)
+            machine.follow()
+
+    def close(self) -> None:
+        for machine in self.machines.values():
+            machine.kill()
+
+    def start(self, machine: Machine) -> None:
+        """Start a daemon if it is off. It dials by itself too, so connections replace each other."""
+        if machine.process is None:
+            running = [other for other in self.machines.values() if other.process is not None]
+            machine.start()
+            for other in running:
+                wait_for(f"{machine.name} to reach {other.name}", partial(_connects, machine, other))
+
+    def marker(self) -> str:
+        return "qz" + "".join(self.chance.choices(_LETTERS, k=10))
+
+    def tell(self, event: str) -> None:
+        """Add to the story that pytest prints after a failure."""
+        print(f"{time.strftime('%X')} step {self.model.step}: {event}")
+
+    def _join(self, machine: Machine) -> None:
+        text = self.machines[machine.person].ask("POST", "devices", "invitations")["invitation"]
+        now = int(time.time() * 1000)
+        joining = DeviceJoin(open_home(machine.home), device_invitation(text, now=now), now, os.urandom)
+        with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+            runner.run(joining.run())
+        self.start(machine)
+
+
+def others_than(person: str) -> list[str]:
+    return [other for other in PEOPLE if other != person]
+
+
+def _connects(machine: Machine, other: Machine) -> bool:
+    try:
+        machine.ask("POST", "peers", "connect", address=other.ask("GET", "status")["listen"][0])
+    except Failure as failure:
+        if failure.code != "unreachable":
+            raise
+        return False
+    return True
