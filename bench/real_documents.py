@@ -17,11 +17,13 @@ import zipfile
 from collections import Counter
 from pathlib import Path
 
-from bench.daemons import import_folder, wait_until_idle
+from bench.daemons import ask, client_of, import_folder, wait_until_idle
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
-from tests.e2e.harness import Node, running, trust_each_other
+from pkn_protocol.search.query import stop_languages
+from tests.e2e.harness import Node, running, trust_each_other, wait_for
 
 LEAST_FOUND = 0.98
+_PANDOC = ("pandoc", "--to=plain", "--wrap=none")
 _WORD = re.compile(r"(?<!\S)[^\W\d_]{4,20}(?=[.,;:!?]?(?!\S))")
 _PARTS = re.compile(r"content\.xml|xl/sharedStrings\.xml|ppt/slides/slide\d+\.xml")
 
@@ -31,12 +33,15 @@ def reference_text(path: Path) -> str:
     match path.suffix.lower():
         case ".pdf":
             return _output("pdftotext", str(path), "-")
+        case ".rtf":
+            # pandoc ignores the code page, so only its words in ASCII are right.
+            return " ".join(filter(str.isascii, _output(*_PANDOC, str(path)).split()))
         case ".eml":
             return _mail_text(path)
         case ".pptx" | ".xlsx" | ".odp" | ".ods":
             return _zipped_text(path) if zipfile.is_zipfile(path) else ""
         case _:
-            return _output("pandoc", "--to=plain", "--wrap=none", str(path))
+            return _output(*_PANDOC, str(path))
 
 
 def _output(*command: str) -> str:
@@ -74,15 +79,19 @@ def rare_words(paths: list[Path]) -> dict[Path, str]:
     spread = Counter(word for some in words.values() for word in some)
     chosen = {}
     for path, some in words.items():
-        if others := sorted(word for word in some if word not in path.name.lower()):
+        if others := sorted(
+            word for word in some if word not in path.name.lower() and not stop_languages(word)
+        ):
             random.Random(path.name).shuffle(others)
             chosen[path] = min(others, key=spread.__getitem__)
     return chosen
 
 
 def _finds(friend: Node, path: Path, word: str) -> bool:
-    hits = friend.pkn("query", word, "--limit", "50")["hits"]
-    return any(friend.pkn("show", hit["id"], "--local")["name"] == path.name for hit in hits)
+    client = client_of(friend)
+    # Samples often share a text, and copies would be folded into one result.
+    hits = ask(client, word, each=True, limit=50)["hits"]
+    return any(client.get(f"/v1/items/{hit['id']}", [("fetch", "0")])["name"] == path.name for hit in hits)
 
 
 def main(folder: Path) -> int:
@@ -95,6 +104,9 @@ def main(folder: Path) -> int:
             trust_each_other(author, friend)
             seconds = import_folder(author, folder)
             wait_until_idle(friend)
+            # A daemon also looks idle while its confined process reads.
+            unread = "SELECT doc FROM unread_document LIMIT 1"
+            wait_for("the friend to read all", lambda: not friend.asked_of_disk(unread), seconds=600)
             missed = [path for path, word in words.items() if not _finds(friend, path, word)]
     for path in missed:
         print(f"missed: {words[path]} in {path}")
