@@ -34,7 +34,7 @@ def is_file_name(name: str) -> bool:
 @pytest.mark.parametrize("page", PAGES)
 def test_links_and_names_of_files_lead_somewhere(page: str) -> None:
     text, folder = text_of(page), (ROOT / page).parent
-    links = re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", text)
+    links = re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", re.sub(r"`[^`\n]*`", "", text))
     names = [name for name in re.findall(r"`([\w./-]+)`", text) if is_file_name(name)]
     places = (folder, ROOT, *PACKAGES, *(package.parent for package in PACKAGES))
     missing = [link for link in links if not (folder / link).exists()]
