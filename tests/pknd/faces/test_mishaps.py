@@ -17,6 +17,7 @@ import aiohttp
 import pytest
 
 from pknd.storage.home import open_home
+from tests.e2e.harness import Node, running
 from tests.e2e.inside import Inside
 from tests.pknd.faces.web.test_pages import Browser, anna, browser, published
 
@@ -223,3 +224,11 @@ async def test_references(
             await browser.get(clumsy.filled(page, odd=odd))
             failed += errors(caplog, (page, odd))
     assert not failed, "\n".join(failed)
+
+
+def test_a_backup_replaces_no_other_file(tmp_path: Path) -> None:
+    note, bruno = tmp_path / "kale.md", Node("Bruno", tmp_path)
+    note.write_text("Kale likes frost.")
+    with running(bruno):
+        assert "is not a backup" in bruno.run("backup", str(note)).stderr
+    assert note.read_text() == "Kale likes frost."

@@ -20,7 +20,7 @@ from pkn_protocol.values import value_class
 from pknd.base.disk import drop_cached, set_aside, sync_file, sync_path
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import incomplete_name, may_hold_more, note_lacking
-from pknd.storage.backup.envelope import OpeningReader, SealingWriter, read_header
+from pknd.storage.backup.envelope import MAGIC, OpeningReader, SealingWriter, read_header
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, known_author, read_backup_passphrase, read_device_key
 from pknd.storage.store.contents.blocks import get_block
@@ -75,8 +75,7 @@ def make_backup(
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
-    if target.is_dir():
-        raise DomainError("bad-request", f"{target} is a folder", "name a file")
+    _check_target(target)
     unfinished = target.with_name(f".{target.name}.new")
     unfinished.unlink(missing_ok=True)
     descriptor = os.open(unfinished, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -247,3 +246,15 @@ def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -
 def _own_items(db: sqlite3.Connection, author: AuthorId) -> int:
     row = db.execute("SELECT count(*) FROM record WHERE author = ? AND head AND shown", (author,)).fetchone()
     return int(row[0])
+
+
+def _check_target(target: Path) -> None:
+    """Refuse to replace anything but a backup or an empty file."""
+    if target.is_dir():
+        raise DomainError("bad-request", f"{target} is a folder", "name a file")
+    if target.is_file():
+        with target.open("rb") as file:
+            if MAGIC.startswith(file.read(len(MAGIC))):
+                return
+    if target.exists():
+        raise DomainError("conflict", f"{target} exists, and is not a backup", "choose another name")
