@@ -94,7 +94,7 @@ def _forbidden(world: World, machine: Machine) -> list[str]:
 
 
 def _markers_in(folder: Path) -> dict[str, Path]:
-    found = {}
+    found: dict[str, Path] = {}
     for parent, _, names in os.walk(folder):
         for path in (Path(parent, name) for name in names):
             # The daemon runs, and may delete a file meanwhile.
