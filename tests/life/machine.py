@@ -9,7 +9,8 @@ from typing import Any
 
 from pkn_cli.client import path_of
 from pkn_cli.failures import Failure
-from tests.e2e.harness import Node
+from pknd.storage.store.engine.backups import backups
+from tests.e2e.harness import Node, wait_for
 from tests.life.model import PERSON_AT, Audience, Item, Role, Text
 
 _ABSENT = ("no-such-item", "retracted", "unreachable", "timed-out")
@@ -84,3 +85,19 @@ class Machine(Node):
         self.followed.mkdir(exist_ok=True)
         (self.followed / "about.md").write_text(f"This is {self.followed.name}.\n")
         self.ask("POST", "folders", path=str(self.followed), audience="public", rest_s=0.1)
+
+    def damage_and_repair(self, table: str) -> None:
+        """Destroy the root page of a table, and repair the home. The daemon is off afterwards."""
+        wait_for("a copy of the database", lambda: bool(backups(self.home)))
+        self.stop()
+        [(offset,)] = self.asked_of_disk(
+            "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table
+        )
+        with (self.home / "pkn.db").open("r+b") as file:
+            file.seek(offset)
+            file.write(bytes(512))
+        try:
+            assert self.pkn("repair", "--yes")["repaired"]
+        finally:
+            # The command starts a daemon that would outlive the test.
+            self.run("down")

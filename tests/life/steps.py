@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pkn_cli.failures import Failure
-from pknd.storage.store.engine.backups import backups
 from tests.e2e.harness import wait_for
 from tests.life.checks import meet
 from tests.life.machine import Machine
@@ -153,19 +152,7 @@ def repair(world: World, at: Machine) -> None:
     table = _one_of(world, ["record", "payload", "epoch", "peer"])
     meet(world)
     world.tell(f"{at.name} loses the table {table}, and is repaired")
-    wait_for("a copy of the database", lambda: bool(backups(at.home)))
-    at.stop()
-    [(offset,)] = at.asked_of_disk(
-        "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table
-    )
-    with (at.home / "pkn.db").open("r+b") as file:
-        file.seek(offset)
-        file.write(bytes(512))
-    try:
-        assert at.pkn("repair", "--yes")["repaired"]
-    finally:
-        # The command starts a daemon that would outlive the test.
-        at.run("down")
+    at.damage_and_repair(table)
     _come_back(world, at, 0)
 
 

@@ -21,6 +21,7 @@ from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.recovery import TRUSTED
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.advice import all_in_words
@@ -48,6 +49,7 @@ from pknd.storage.store.pause import REPAIR, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get_row
 from pknd.storage.store.settings import remove_setting
+from pknd.storage.store.social.circles import end_epoch
 from pknd.storage.store.social.recovery import OWN_STATE, begin_recovery, put_back_state, recovery_progress
 from pknd.storage.store.store import BLOCKS_NAME
 
@@ -172,6 +174,9 @@ def _fill(
         # A backup has the rows of blocks that lay in files, and not the files.
         forget_lost_files(target, files)
         if found.set_up_as_of_backup:
+            if me is not None:
+                # The backup's key may be known to somebody who has lost the user's trust since.
+                end_epoch(target, me, TRUSTED)
             # So the next start asks friends for a newer own state.
             remove_setting(target, OWN_STATE)
             if owner is not None and owner.device_key is not None:

@@ -200,10 +200,11 @@ def _take_records(
         try:
             record = decode_record(row.block)
             verify_record(record)
-            epoch = epochs.get(record.body.tag) if isinstance(record.body, Sealed) else None
-            arrivals.append(
-                (Arrival(record, None if epoch is None else open_sealed(record, epoch)), row.cited)
-            )
+            if not isinstance(record.body, Sealed):
+                arrivals.append((Arrival(record), row.cited))
+            elif (epoch := epochs.get(record.body.tag)) is not None:
+                # Records are opened on arrival alone. One whose key is lost has to come again after the key.
+                arrivals.append((Arrival(record, open_sealed(record, epoch)), row.cited))
         except _UNREADABLE:
             done.partly.add("record")
     outcomes = ingest_many(target, [arrival for arrival, _ in arrivals], now=now)

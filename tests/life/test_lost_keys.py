@@ -1,0 +1,36 @@
+"""A repair that has the keys of an old copy alone."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+from pknd.storage.store.engine.backups import backups
+from tests.e2e.harness import running, trust_each_other, wait_for
+from tests.life.machine import Machine
+
+
+def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_path: Path) -> None:
+    anna, bruno, dario = (Machine(name, tmp_path) for name in ("anna", "bruno", "dario"))
+    with running(anna, bruno, dario):
+        for friend in (bruno, dario):
+            anna.connect(friend)
+            trust_each_other(anna, friend)
+        anna.publish("Kale")
+        wait_for("the note and a copy", lambda: bool(dario.find("kale") and backups(anna.home)))
+        for copy in backups(anna.home):
+            with closing(sqlite3.connect(copy)) as new, closing(sqlite3.connect(anna.home / "pkn.db")) as db:
+                db.backup(new)
+        anna.ask("POST", "people", dario.key, "untrust")
+        anna.publish("Leek")
+        wait_for("Bruno to have all", lambda: bool(bruno.find("leek")) and anna.is_remembered_by(bruno))
+        bruno.stop()
+        dario.stop()
+        anna.damage_and_repair("epoch")
+        anna.start().ask("POST", "review")
+        anna.publish("Chard")
+        newest = "SELECT scope FROM record WHERE kind = 'note' ORDER BY time DESC LIMIT 1"
+        assert anna.asked_of_disk(newest)[0] not in dario.asked_of_disk("SELECT tag FROM epoch")
+        anna.connect(bruno.start())
+        wait_for("the note under the lost key", lambda: bool(anna.find("leek")))
