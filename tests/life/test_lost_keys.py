@@ -8,12 +8,16 @@ from pathlib import Path
 
 from pknd.storage.store.engine.backups import backups
 from tests.e2e.harness import running, trust_each_other, wait_for
-from tests.life.machine import Machine
+from tests.life.world import World
 
 
 def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_path: Path) -> None:
-    anna, bruno, dario = (Machine(name, tmp_path) for name in ("anna", "bruno", "dario"))
-    with running(anna, bruno, dario):
+    world = World(tmp_path, seed=0)
+    anna, laptop, bruno, dario = (world.machines[name] for name in ("anna", "laptop", "bruno", "dario"))
+    with closing(world), running(anna, bruno, dario):
+        # A person's only machine changes its key when it reads its own state again. One of several does not.
+        world.join(laptop)
+        laptop.stop()
         for friend in (bruno, dario):
             anna.connect(friend)
             trust_each_other(anna, friend)
@@ -28,7 +32,8 @@ def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_p
         bruno.stop()
         dario.stop()
         anna.damage_and_repair("epoch")
-        anna.start().ask("POST", "review")
+        anna.start()
+        anna.ask("POST", "review")
         anna.publish("Chard")
         newest = "SELECT scope FROM record WHERE kind = 'note' ORDER BY time DESC LIMIT 1"
         assert anna.asked_of_disk(newest)[0] not in dario.asked_of_disk("SELECT tag FROM epoch")

@@ -45,7 +45,7 @@ class World:
                     owner.admit(group, self.machines[other], past=True)
         for machine in self.machines.values():
             if machine.name != machine.person:
-                self._join(machine)
+                self.join(machine)
             machine.follow()
 
     def close(self) -> None:
@@ -67,7 +67,7 @@ class World:
         """Add to the story that pytest prints after a failure."""
         print(f"{time.strftime('%X')} step {self.model.step}: {event}")
 
-    def _join(self, machine: Machine) -> None:
+    def join(self, machine: Machine) -> None:
         text = self.machines[machine.person].ask("POST", "devices", "invitations")["invitation"]
         now = int(time.time() * 1000)
         joining = DeviceJoin(open_home(machine.home), device_invitation(text, now=now), now, os.urandom)
