@@ -39,10 +39,10 @@ check: $(STAMP)
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 	$(BIN)/python -m tests.packaging.licences
-	$(BIN)/python docs/generate.py --check
+	$(BIN)/python tools/docs/generate.py --check
 
 docs: $(STAMP)
-	$(BIN)/python docs/generate.py
+	$(BIN)/python tools/docs/generate.py
 
 bench: $(STAMP)
 	$(BIN)/python -m bench

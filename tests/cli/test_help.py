@@ -139,7 +139,7 @@ def test_an_unknown_command_names_the_nearest(run: Run) -> None:
 
 
 def test_the_command_reference_is_up_to_date() -> None:
-    script = Path(__file__).resolve().parents[2] / "docs" / "generate.py"
+    script = Path(__file__).resolve().parents[2] / "tools/docs/generate.py"
     done = subprocess.run(
         [sys.executable, str(script), "--check"], capture_output=True, text=True, check=False
     )

@@ -46,7 +46,7 @@ def taken_again() -> str:
     if not there or subprocess.run([*alone, "true"], capture_output=True, timeout=20, check=False).returncode:
         alone = []
     done = subprocess.run(
-        [*alone, sys.executable, "-c", program, str(ROOT / "docs" / "tour.py")],
+        [*alone, sys.executable, "-c", program, str(ROOT / "tools/docs/tour.py")],
         stdout=subprocess.PIPE,
         text=True,
         timeout=110,
@@ -56,11 +56,11 @@ def taken_again() -> str:
 
 
 def test_the_readme_shows_lines_of_the_tour() -> None:
-    tour = runpy.run_path(str(ROOT / "docs" / "tour.py"))
+    tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
     assert tour["excerpt"](TOUR) in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 def test_the_tour_prints_what_its_page_shows() -> None:
-    tour = runpy.run_path(str(ROOT / "docs" / "tour.py"))
+    tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
     shown = TOUR.partition(tour["BEGIN"])[2].partition(tour["END"])[0]
     assert lines_of(shown.strip()) == lines_of(taken_again().strip())

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pkn_protocol.records.cbor import BadEncoding, CidLink, Value, decode
 
-VECTOR = Path(__file__).resolve().parents[1] / "tests" / "vectors" / "connection.json"
+VECTOR = Path(__file__).resolve().parents[2] / "tests" / "vectors" / "connection.json"
 _MOST_BYTES = 2**20
 _SHOWN_BYTES = 8
 _TIED = ":\N{NO-BREAK SPACE}"
@@ -53,7 +53,9 @@ def exchange() -> str:
         data = bytes.fromhex(frame["frame"])
         fields = decode(data, most_bytes=_MOST_BYTES)
         if not isinstance(fields, dict) or fields["t"] != kind:
-            raise ValueError(f"frame {number} is no {kind}: docs/exchange.py describes another exchange")
+            raise ValueError(
+                f"frame {number} is no {kind}: tools/docs/exchange.py describes another exchange"
+            )
         shown = textwrap.wrap(_written(fields).replace(": ", _TIED), 112, subsequent_indent="  ")
         head = f"**{number}. {frame['by'].capitalize()}: `{kind}`**, {len(data)} bytes. {note}"
         parts.append(

@@ -18,7 +18,7 @@ def manual_page() -> str:
 
 
 def _lines() -> Iterator[str]:
-    yield '.\\" written by docs/generate.py'
+    yield '.\\" written by tools/docs/generate.py'
     yield f'.TH PKN 1 "" "pkn {version("pknd")}"'
     yield ".SH NAME"
     yield "pkn \\- keep, find and share what you know with the people around you"

@@ -1,7 +1,7 @@
 """Writes docs/commands.md and the manual page from the commands' own --help, and the other pages' parts that
 follow from code.
 
-`python docs/generate.py` writes them, `--check` says whether they are up to date (exit status 1 if not).
+`python tools/docs/generate.py` writes them, `--check` says whether they are up to date (exit status 1 if not).
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ import click
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
 from pkn_cli.root import pkn
 
-FOLDER = Path(__file__).resolve().parent
+FOLDER = Path(__file__).resolve().parents[2] / "docs"
 PAGE = FOLDER / "commands.md"
 # Fixed, so that the page does not depend on the terminal it was made in.
 _COLUMNS = 100
 
 _HEAD = """# Commands
 
-<!-- written by docs/generate.py from each command's --help; change it there -->
+<!-- written by tools/docs/generate.py from each command's --help; change it there -->
 
 This page has the texts of `pkn --help` and `pkn COMMAND --help`. With `--json` every command prints one JSON
 document with the shapes of [control-api.md](control-api.md). `pkn log`, and `pkn publish` with several files,
@@ -32,8 +32,8 @@ print one per line. An error is then `{"error": {"code", "message", "hint"}}` on
 
 
 def main() -> int:
-    status: int = runpy.run_path(str(FOLDER / "reference.py"))["main"]()
-    manual = runpy.run_path(str(FOLDER / "manual.py"))["manual_page"]
+    status: int = runpy.run_path(str(Path(__file__).with_name("reference.py")))["main"]()
+    manual = runpy.run_path(str(Path(__file__).with_name("manual.py")))["manual_page"]
     for path, written in ((PAGE, page()), (FOLDER / "pkn.1", manual())):
         if path.exists() and path.read_text("utf-8") == written:
             continue

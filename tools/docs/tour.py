@@ -1,6 +1,6 @@
 """The tour in docs/tour.md: real commands on real daemons, and their output.
 
-`python docs/tour.py` runs it, and writes the page and its part of the README. A test runs it too and compares
+`python tools/docs/tour.py` runs it, and writes the page and its part of the README. A test runs it too and compares
 what stays the same from run to run. Both people are on one machine, so each home listens on 127.0.0.1.
 """
 
@@ -19,11 +19,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "tour.md"
 README = ROOT / "README.md"
 PKN = Path(sys.executable).with_name("pkn")
-BEGIN = "<!-- tour: written by docs/tour.py -->\n"
+BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
 COLUMNS = 96
 WIDTH = 110

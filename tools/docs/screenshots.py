@@ -1,6 +1,6 @@
 """Pictures of the page in the browser, with the gardens of the demo.
 
-`python -m docs.screenshots` takes them again. It needs chromium, and speaks to this machine alone.
+`python -m tools.docs.screenshots` takes them again. It needs chromium, and speaks to this machine alone.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from demo.run import GARDENS, PEOPLE, Person, converse, holds, wait_for, write_t
 from PIL import Image
 from playwright.sync_api import Page, sync_playwright
 
-FOLDER = Path(__file__).resolve().parent
+FOLDER = Path(__file__).resolve().parents[2] / "docs"
 WIDTH = 1200
 _COLOURS = 160
 # Chromium itself would speak to its maker's hosts.
