@@ -24,7 +24,7 @@ from bench.daemons import ask, client_of, import_folder, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure
 from pkn_protocol.search.passages import PASSAGE_CHARS
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 NOTES = 10_000
 ROUNDS = 5

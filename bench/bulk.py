@@ -22,7 +22,7 @@ from bench.daemons import ask, client_of, cpu_seconds
 from bench.machine import busy_seconds
 from bench.report import Figure
 from pkn_cli.client import ControlClient
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 MIB = 1024 * 1024
 FILE_BYTES = 1024 * MIB

@@ -15,8 +15,8 @@ from pkn_protocol.records.model import Comment, Rating, Vouch
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.people import set_opinion
-from tests.e2e.harness import Node
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.harness import Node
+from tests.support.people import NOW, Person
 
 COMMENTS, RATINGS = 100, 1000
 LIMIT = 1.5

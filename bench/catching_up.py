@@ -17,7 +17,7 @@ from bench.daemons import cpu_seconds, import_folder
 from bench.documents import texts, write_folder
 from bench.report import Figure
 from pkn_protocol.records.signing import Ed25519Key, verify
-from tests.e2e.harness import Node, running, trust_each_other
+from tests.support.harness import Node, running, trust_each_other
 
 RECORDS = 10_000
 ROUNDS = 5

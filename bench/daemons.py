@@ -13,7 +13,7 @@ import psutil
 from bench.documents import texts, write_folder
 from pkn_cli.client import ControlClient, JsonObject
 from pkn_protocol.control.query import DEFAULT_HITS
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 _QUIET_SECONDS = 1.0
 _MOST_WAITS = 900

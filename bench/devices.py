@@ -13,7 +13,7 @@ from bench.report import Figure
 from pkn_cli.client import path_of
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 ROUNDS, HELD, NEW = 7, 1000, 20
 LIMIT_MS = 1000

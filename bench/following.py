@@ -12,7 +12,7 @@ from bench.daemons import ask, client_of, cpu_seconds, wait_until_idle
 from bench.documents import texts, write_folder
 from bench.report import Figure
 from pkn_cli.client import JsonObject
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 FOLDERS, FILES_EACH = 100, 100
 ROUNDS, CHANGES = 3, 5

@@ -11,7 +11,7 @@ from bench.daemons import ask, client_of
 from bench.machine import fsync_seconds, round_trip_seconds
 from bench.report import Figure
 from pkn_cli.client import ControlClient
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 ROUNDS = 50
 ROUND_TRIPS, FSYNCS, PLUS_SECONDS = 5, 3, 0.010

@@ -20,7 +20,7 @@ from bench.daemons import ask, client_of, cpu_seconds, import_folder, resident_m
 from bench.documents import notes, questions, write_folder
 from bench.report import RESULTS, Figure
 from pkn_cli.failures import Failure
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 MEMORY_MIB = 150.0
 MOST_GROWTH = 1.5

@@ -32,7 +32,7 @@ from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
-from tests.e2e.harness import Node
+from tests.support.harness import Node
 
 PEOPLE = 100
 RECORDS = 100_000

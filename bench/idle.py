@@ -6,7 +6,7 @@ import time
 
 from bench.daemons import cpu_seconds, filled, folder_of_documents, resident_mib, wait_until_idle
 from bench.report import Figure
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 SECONDS = 30.0
 MEMORY_MIB, CPU_PERCENT = 100.0, 1.0

@@ -17,7 +17,7 @@ from statistics import median
 from bench.daemons import cpu_seconds, folder_of_documents, import_folder, wait_until_idle
 from bench.documents import notes, write_folder
 from bench.report import Figure
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 ROUNDS = 5
 LIMIT = 2.5

@@ -32,7 +32,7 @@ from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
 from pkn_protocol.records.ids import cid_text
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 AIM = 0.99
 _WORD = re.compile(r"crawled(\d+)note")

@@ -13,7 +13,7 @@ from urllib.request import HTTPCookieProcessor, OpenerDirector, ProxyHandler, bu
 
 from bench.documents import texts, write_folder
 from bench.report import Figure
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 ITEMS = 10_000
 FIRST_VIEW_MS, SEARCH_MS = 200.0, 100.0

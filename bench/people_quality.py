@@ -21,7 +21,7 @@ from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_ther
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure
 from pkn_cli.client import ControlClient, path_of
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 PEOPLE = 8
 LEAST_LOCAL, LEAST_ASKED = 0.98, 1.00

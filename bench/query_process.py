@@ -9,7 +9,7 @@ from statistics import median
 
 from bench.daemons import ask, client_of, filled, folder_of_documents
 from bench.report import Figure
-from tests.e2e.harness import PKN
+from tests.support.harness import PKN
 
 ROUNDS = 25
 LIMIT = 1.3

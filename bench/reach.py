@@ -19,8 +19,8 @@ import psutil
 
 from bench.report import Figure
 from pkn_cli.client import path_of
-from tests.e2e.harness import running, trust_each_other, wait_for
-from tests.e2e.internet import Machine, internet
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.internet import Machine, internet
 
 DELAY_MS = 10
 """From each site to the middle: a round trip between two sites takes four times as long."""

@@ -20,7 +20,7 @@ from pathlib import Path
 from bench.daemons import ask, client_of, import_folder, wait_until_idle
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pkn_protocol.search.query import stop_languages
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 LEAST_FOUND = 0.98
 _PANDOC = ("pandoc", "--to=plain", "--wrap=none")

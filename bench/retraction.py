@@ -26,7 +26,7 @@ from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 MEGABYTES = (100, 1000)
 MOST_MEMORY = 64.0

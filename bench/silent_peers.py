@@ -19,7 +19,7 @@ from bench.daemons import ask, client_of
 from bench.documents import texts, write_folder
 from bench.report import Figure
 from pkn_cli.client import ControlClient, JsonObject
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 PEOPLE, SILENT = 8, 5
 ROUNDS, WARMING = 30, 3

@@ -16,9 +16,13 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.e2e.forking import Forks
+from tests.support.forking import Forks
 
 REPOSITORY = Path(__file__).resolve().parent.parent
+
+# Let failed asserts in the shared helpers show their values.
+_HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}
+pytest.register_assert_rewrite(*_HELPERS - set(sys.modules))
 
 # `make test` draws the same examples each time, so that its answer is about the change alone; `make
 # test-long` explores, with new ones each time and many more.

@@ -14,7 +14,7 @@ import pytest
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
 from tests.cli.shapes import DETAIL
-from tests.e2e.harness import wait_for
+from tests.support.harness import wait_for
 
 PDF = b"%PDF-1.4 drag"
 

@@ -16,8 +16,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.cbor import decode, encode
-from tests.protocol.channel.test_messages import HANDSHAKE, OPEN
-from tests.protocol.records.test_limits import TAKEN_AND_REFUSED, block
+from tests.support.messages import HANDSHAKE, OPEN
+from tests.support.record_limits import TAKEN_AND_REFUSED, block
 
 ROOT = Path(__file__).resolve().parents[2]
 MESSAGES, RECORDS = (

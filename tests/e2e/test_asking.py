@@ -13,8 +13,8 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.sync.wants import PairKey
-from tests.e2e.harness import Node, running, wait_for
-from tests.pknd.network.channel.party import LOOPBACK, Party
+from tests.support.harness import Node, running, wait_for
+from tests.support.party import LOOPBACK, Party
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME
 
 ALIKE = (240_235, 521_128)

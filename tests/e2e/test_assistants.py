@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from mcp import Client, StdioServerParameters
 
-from tests.e2e.harness import PKN, Node, running
+from tests.support.harness import PKN, Node, running
 
 SECRET = "The spare key lies below the third flowerpot."
 

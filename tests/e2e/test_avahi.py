@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import running, wait_for
-from tests.e2e.lan import Host, HostNode, local_network
+from tests.support.harness import running, wait_for
+from tests.support.lan import Host, HostNode, local_network
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.needs("avahi")]
 

@@ -16,7 +16,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.network.sync.intake import Intake, Taken
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
 
 PEOPLE = ("Ann", "Ben", "Cem", "Dora", "Eli", "Fay")
 NOTES = 40

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -11,25 +9,14 @@ from typing import Any
 
 import pytest
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Browser, Page, expect, sync_playwright
+from playwright.sync_api import Browser, expect
 
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.pknd.formats.capture.test_pictures import photo
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.photos import photo
 
 pytestmark = pytest.mark.needs("chromium")
-
-# Chromium itself would speak to its maker's hosts.
-_QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"]
-
-
-@pytest.fixture(scope="module")
-def chromium() -> Iterator[Browser]:
-    with sync_playwright() as playwright:
-        # Chromium's sandbox does not start for root.
-        flags = [*_QUIET, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
-        yield browser
-        browser.close()
 
 
 @pytest.fixture(scope="module")
@@ -51,24 +38,6 @@ PASTE = """(field, bytes) => {
     const options = { clipboardData: data, bubbles: true, cancelable: true };
     field.dispatchEvent(new ClipboardEvent("paste", options));
 }"""
-
-
-class Visit:
-    """One person's page. Whatever the browser complains about fails the test."""
-
-    def __init__(self, chromium: Browser, node: Node, **options: object) -> None:
-        self.context = chromium.new_context(**options)  # type: ignore[arg-type]
-        self.page: Page = self.context.new_page()
-        self.complaints: list[str] = []
-        self.page.on("pageerror", lambda error: self.complaints.append(str(error)))
-        self.page.on(
-            "console", lambda said: self.complaints.append(said.text) if said.type == "error" else None
-        )
-        self.page.goto(str(node.pkn("web")["url"]))
-
-    def close(self) -> None:
-        self.context.close()
-        assert self.complaints == []
 
 
 def news_of(node: Node) -> list[dict[str, object]]:

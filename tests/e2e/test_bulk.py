@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import signal
 import subprocess
@@ -12,45 +11,20 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.client import ControlClient, JsonObject
-from tests.e2e.harness import PKN, Node, running, trust_each_other, wait_for
+from tests.support.harness import PKN, Node, running, trust_each_other, wait_for
+from tests.support.large_files import (
+    MB,
+    digest_of,
+    large_file,
+    on_disk,
+    progress,
+    published,
+    until_some_came,
+)
 
-MB = 1024 * 1024
-PIECE = 4 * MB
 SLACK = 24 * MB
 """What may be fetched twice or be on its way at a kill: beginnings below 64 KiB, and messages; and, since the
 figures are compared with what a client saw last, a tenth of a second of loopback."""
-
-
-def large_file(folder: Path, megabytes: int) -> Path:
-    path = folder / "large.bin"
-    with path.open("wb") as file:
-        for number in range(megabytes * MB // PIECE):
-            file.write(hashlib.shake_128(number.to_bytes(4, "big")).digest(PIECE))
-    return path
-
-
-def digest_of(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
-
-
-def progress(node: Node, item: str) -> Iterator[JsonObject]:
-    client = ControlClient(node.home, start_hint="")
-    yield from client.stream("POST", f"/v1/items/{item}/fetch", [("timeout_ms", "600000")])
-
-
-def until_some_came(node: Node, item: str, least: int) -> None:
-    for event in progress(node, item):
-        done = (event.get("progress") or {}).get("done", 0)
-        if done >= least:
-            return
-        assert event["event"] == "progress", "it was over before it could be interrupted"
-
-
-def on_disk(node: Node) -> int:
-    """Bytes of blocks, whole or begun."""
-    return sum(path.stat().st_size for path in (node.home / "blocks").rglob("*") if path.is_file())
 
 
 def received(node: Node) -> int:
@@ -65,14 +39,6 @@ def stopped(node: Node) -> Iterator[None]:
         yield
     finally:
         node.process.send_signal(signal.SIGCONT)
-
-
-def published(ann: Node, ben: Node, path: Path, audience: str) -> str:
-    ben.connect(ann)
-    trust_each_other(ann, ben)
-    ann.pkn("publish", str(path), "--to", audience)
-    wait_for("the item", lambda: bool(ben.pkn("list")["items"]))
-    return str(ben.pkn("list")["items"][0]["id"])
 
 
 def killed_receiver_goes_on(folder: Path, megabytes: int, audience: str) -> None:

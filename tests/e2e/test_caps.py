@@ -15,12 +15,11 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.agreement import MOST_REFUSED
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
 from pknd.storage.store.records.ingest import ingest
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import key, meet
-from tests.e2e.test_not_for_others import titles
-from tests.e2e.test_stolen_machine import note, until_titles
-from tests.e2e.test_upkeep import keep_up, rows
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.inside import Inside, until
+from tests.support.machines import key, meet
+from tests.support.people import NOW, Person
+from tests.support.sharing import keep_up, note, rows, until_titles
+from tests.support.titles import titles
 
 
 def removal(person: Person, device: Ed25519Key) -> Record:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.e2e.harness import Node, running, wait_for
-from tests.e2e.test_bulk import MB, digest_of, large_file, published, until_some_came
+from tests.support.harness import Node, running, wait_for
+from tests.support.large_files import MB, digest_of, large_file, published, until_some_came
 
 
 def test_a_friend_is_told_that_the_author_changed_the_file_and_gets_its_next_version(tmp_path: Path) -> None:

@@ -20,10 +20,10 @@ from pknd.social.trust.named_circles import take_rosters
 from pknd.social.trust.renewal import renew_circles
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.social.circles import epochs_of
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import befriend, key, meet
-from tests.e2e.test_stolen_machine import keys_at, note, until_titles
-from tests.pknd.storage.store.people import Person
+from tests.support.inside import Inside, until
+from tests.support.machines import befriend, key, meet
+from tests.support.people import Person
+from tests.support.sharing import keys_at, note, until_titles
 
 
 async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: Path) -> None:

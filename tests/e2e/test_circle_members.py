@@ -20,17 +20,11 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.transfer.exporting.feed_writer import FeedWriter
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.machines import befriend
-from tests.e2e.test_circles import comments
-from tests.e2e.test_not_for_others import dial, titles
-from tests.e2e.test_stolen_machine import (
-    keys_at,
-    note,
-    type_words,
-    until_state_is_kept,
-    until_titles,
-)
+from tests.support.inside import Inside, until, until_so
+from tests.support.links import dial
+from tests.support.machines import befriend
+from tests.support.sharing import comments, keys_at, note, type_words, until_state_is_kept, until_titles
+from tests.support.titles import titles
 
 
 async def news(daemon: Daemon, circle: str | None = None) -> set[str]:

@@ -8,23 +8,12 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.records.ids import did_key
-from pkn_protocol.records.model import Comment
-from pknd.daemon import Daemon
-from pknd.storage.store.records.lookup import of_kind
-from tests.e2e.inside import Inside, until
-from tests.e2e.test_not_for_others import Tap, dial, in_step, on_disk, titles
+from tests.support.inside import Inside, until
+from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.sharing import comments, key
+from tests.support.titles import titles
 
 WORDS = (b"walnut", b"zinnia", b"Ledger", b"Cellar", b"garden", b"herbarium", b"juniper")
-
-
-def key(daemon: Daemon) -> str:
-    return did_key(daemon.people.view.me)
-
-
-def comments(person: Inside) -> set[str]:
-    held = person.env.store.read_now(lambda db: list(of_kind(db, "comment")))
-    return {one.record.body.text for one in held if isinstance(one.record.body, Comment)}
 
 
 async def until_held(title: str, *people: Inside) -> None:

@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
 
 HOURS = 3 * 3_600_000
 

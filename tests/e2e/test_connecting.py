@@ -12,13 +12,12 @@ import pytest
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.people import Announcement
-from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
-from pknd.daemon import Daemon
-from tests.e2e.harness import Node, running, wait_for
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.lan import HostNode, local_network
-from tests.pknd.network.channel.party import key_of
+from tests.support.harness import Node, running, wait_for
+from tests.support.inside import Inside, until, until_so
+from tests.support.lan import HostNode, local_network
+from tests.support.party import key_of
+from tests.support.titles import listed_titles
 
 
 def found(node: Node) -> list[str]:
@@ -74,9 +73,6 @@ def test_whoever_is_not_the_one_who_was_meant_is_refused_in_one_line(tmp_path: P
 async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Path) -> None:
     ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
 
-    async def titles(daemon: Daemon) -> set[str]:
-        return {item.title for item in (await daemon.items.listed(ListFilter())).items}
-
     async with ann.running() as a, ben.running() as b:
         for one, other in ((a, b), (b, a)):
             await one.people.trust(did_key(other.people.view.me), petname="friend")
@@ -93,7 +89,7 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
                 await daemon.items.publish(PublishRequest(text=f"# {name}\n\ntext"))
                 published.add(name)
             for daemon in (a, b):
-                await until_so("what both published", lambda d=daemon: titles(d), published)  # type: ignore[misc]
+                await until_so("what both published", lambda d=daemon: listed_titles(d), published)  # type: ignore[misc]
             assert [*a.network.links.values()] == [at_ann]
             await at_ann.close(CloseCode.GOING_AWAY, "once more")
             await at_ann.wait_over()

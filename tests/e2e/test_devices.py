@@ -18,8 +18,9 @@ from pknd.social.people.recovery_writer import is_written
 from pknd.storage.store.news.watches import saved_watches
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import own_recovery_records
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.machines import (
+from tests.support.inside import Inside, until, until_so
+from tests.support.links import Tap, on_disk
+from tests.support.machines import (
     another_machine,
     befriend,
     join,
@@ -30,7 +31,8 @@ from tests.e2e.machines import (
     until_same_state,
     write,
 )
-from tests.e2e.test_not_for_others import Tap, on_disk, titles
+from tests.support.sharing import keys_at
+from tests.support.titles import titles
 
 DAY = 24 * 3_600_000
 
@@ -41,10 +43,6 @@ def somebody(number: int) -> str:
 
 def watches(machine: Inside) -> dict[str, str]:
     return {one.name: one.query for one in machine.env.store.read_now(saved_watches)}
-
-
-def tags(machine: Inside) -> set[bytes]:
-    return {one.key.tag for one in machine.env.store.read_now(epochs)}
 
 
 async def until_remembered(machine: Inside, friend: Inside) -> None:
@@ -144,13 +142,13 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
         for one in (desk, laptop):
             await until_so("both edits", partial(versions, one, diary), 3)
         async with bruno.running():
-            before = tags(bruno)
+            before = keys_at(bruno)
             await write(laptop, "Later")
             await write(laptop, "For all", "public")
             await meet(bruno, laptop)
             await until_read(bruno, "For all")
             # The laptop wrote "On the way" before it could know.
-            assert titles(bruno) <= {"For all", "On the way"} and tags(bruno) == before
+            assert titles(bruno) <= {"For all", "On the way"} and keys_at(bruno) == before
 
 
 async def versions(machine: Inside, item: str) -> int:
@@ -273,4 +271,4 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
                 one.key.tag for m in (desk, third) for one in m.env.store.read_now(epochs) if one.current
             }
         assert (titles(laptop), watches(laptop)) == ({"Before"}, {})
-        assert newest and newest.isdisjoint(tags(laptop))
+        assert newest and newest.isdisjoint(keys_at(laptop))

@@ -10,10 +10,10 @@ from pkn_protocol.control.devices import Duplicates, DuplicatesRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import another_machine, befriend, join, meet, until_read, write
-from tests.e2e.test_devices import tags
-from tests.e2e.test_not_for_others import titles
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, befriend, join, meet, until_read, write
+from tests.support.sharing import keys_at
+from tests.support.titles import titles
 
 
 def notes(machine: Inside) -> tuple[int, int]:
@@ -75,7 +75,7 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
                 await until_read(one, "Spring", "Summer", "Autumn", "Winter")
             await until("the farewell", lambda: not bruno.daemon.people.view.circles)
             [circle] = second.people.view.circles.values()
-            assert titles(bruno) == {"Spring"} and len(tags(bruno) & circle.epochs.keys()) == 1
+            assert titles(bruno) == {"Spring"} and len(keys_at(bruno) & circle.epochs.keys()) == 1
             assert len(circle.epochs) <= 6
 
 

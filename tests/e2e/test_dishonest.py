@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 from bench.payloads import text_payload
@@ -12,33 +11,17 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text, did_key, raw_cid
-from pkn_protocol.records.model import Payload, Record, Retraction
+from pkn_protocol.records.model import Payload, Retraction
 from pkn_protocol.search.patience import CONFIRMING_MS
 from pkn_protocol.text.analysis import analyse
-from pknd.daemon import Daemon
 from pknd.network.channel.link import Link
-from pknd.storage.store.records.lookup import get, get_row
-from tests.e2e.inside import Inside, until
-from tests.e2e.liar import Liar
+from pknd.storage.store.records.lookup import get_row
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
+from tests.support.links import linked, taken
+from tests.support.titles import found_titles
 
 MINUTE = 60_000
-
-
-@asynccontextmanager
-async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Link]:
-    """The liar's end of a connection to a daemon."""
-    await liar.party.start()
-    try:
-        yield await liar.party.network.dial("127.0.0.1", daemon.network.port)
-    finally:
-        await liar.party.network.stop()
-
-
-async def titles(daemon: Daemon, words: str) -> list[str]:
-    request = QueryRequest(query=words, scope=Scope.EVERYONE)
-    last = [update async for update in daemon.queries.query(request)][-1]
-    assert last.final and last.result.peers_answered == 1
-    return [hit.title for hit in last.result.hits]
 
 
 async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path) -> None:
@@ -132,10 +115,6 @@ async def asked(link: Link, *, number: int, timeout_ms: int = 2000) -> list[m.An
     return hits
 
 
-async def taken(one: Inside, record: Record) -> None:
-    await until("a record", lambda: one.env.store.read_now(lambda db: get(db, record.id) is not None))
-
-
 async def test_what_was_taken_back_or_replaced_or_lies_ahead_does_not_return_with_an_answer(
     tmp_path: Path,
 ) -> None:
@@ -155,11 +134,11 @@ async def test_what_was_taken_back_or_replaced_or_lies_ahead_does_not_return_wit
         await liar.push(link, [retraction, new, held_ahead])
         await taken(ann, held_ahead)
         liar.records = [gone, later, old, ahead, held_ahead, strange, over, honest]
-        assert await titles(daemon, "turbulence") == ["Turbulence, said"]
+        assert await found_titles(daemon, "turbulence") == ["Turbulence, said"]
         assert len(liar.asked) == 1
         # It is not that they were never looked at: without the retraction, the first would have come.
         ann.offset = 30 * MINUTE
-        found = await titles(daemon, "turbulence")
+        found = await found_titles(daemon, "turbulence")
         assert sorted(found) == ["Turbulence, said", "Turbulence, soon", "Turbulence, tomorrow"]
 
 
@@ -176,22 +155,22 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await liar.push(link, [lie, other])
         await taken(ann, other)
-        assert sorted(await titles(daemon, "turbulence")) == ["Bread", "Rolls"]
+        assert sorted(await found_titles(daemon, "turbulence")) == ["Bread", "Rolls"]
         # Texts of those who are trusted are fetched unasked.
         await daemon.people.trust(did_key(liar.party.author), petname="liar")
         await until("the lie to be found out", lambda: bool(daemon.people.view.doubted))
-        assert await titles(daemon, "turbulence") == []
-        assert await titles(daemon, "dough") == ["Bread"]
-        assert await titles(daemon, "rolls") == ["Rolls"]
+        assert await found_titles(daemon, "turbulence") == []
+        assert await found_titles(daemon, "dough") == ["Bread"]
+        assert await found_titles(daemon, "rolls") == ["Rolls"]
         person = await daemon.people.person("liar")
         assert person.doubted
         await liar.push(link, [later])
         await taken(ann, later)
         liar.records = [unseen]
-        assert await titles(daemon, "turbulence") == []
-        assert await titles(daemon, "cakes") == ["Cakes"]
+        assert await found_titles(daemon, "turbulence") == []
+        assert await found_titles(daemon, "cakes") == ["Cakes"]
     async with ann.running() as daemon, linked(liar, daemon):
-        assert await titles(daemon, "turbulence") == []
+        assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
         [hit] = [update async for update in daemon.queries.query(request)][-1].result.hits
         assert (hit.title, hit.doubted) == ("Buns", True)
@@ -206,9 +185,9 @@ async def test_a_sketch_without_a_text_is_believed_by_nobody(tmp_path: Path) -> 
         await liar.push(link, [held])
         await taken(ann, held)
         liar.records = [held, answered]
-        assert await titles(daemon, "turbulence") == ["Turbulence, not said"]
-        assert await titles(daemon, "vortex") == []
-        assert await titles(daemon, "zzzz") == ["zzzz"]
+        assert await found_titles(daemon, "turbulence") == ["Turbulence, not said"]
+        assert await found_titles(daemon, "vortex") == []
+        assert await found_titles(daemon, "zzzz") == ["zzzz"]
 
 
 async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
@@ -248,7 +227,7 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
             assert await b.fetcher.fetch(held, 10.0), held.record.body
             assert await b.sketches.check(rowid), held.record.body
         assert b.people.view.doubted == frozenset()
-        assert await titles(b, "vortices") == ["Swirls"]
+        assert await found_titles(b, "vortices") == ["Swirls"]
 
 
 def rows(one: Inside) -> list[int]:
@@ -270,8 +249,8 @@ async def test_an_item_whose_content_cannot_be_what_it_says_harms_no_query(tmp_p
         await daemon.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
         await liar.push(link, [record])
         await taken(ann, record)
-        assert sorted(await titles(daemon, "turbulence")) == ["Turbulence here", "Turbulence there"]
-        assert (await titles(daemon, '"turbulence here"'))[0] == "Turbulence here"
+        assert sorted(await found_titles(daemon, "turbulence")) == ["Turbulence here", "Turbulence there"]
+        assert (await found_titles(daemon, '"turbulence here"'))[0] == "Turbulence here"
         shown = await daemon.items.show(cid_text(record.id), fetch=False, timeout_s=5)
         assert shown.title == "Turbulence there"
         assert len(await asked(link, number=3)) == 2

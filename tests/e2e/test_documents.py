@@ -7,9 +7,9 @@ import string
 import tarfile
 from pathlib import Path
 
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.pknd.formats.media.documents import DATED, MAKERS, docx
-from tests.pknd.formats.media.files import pdf
+from tests.support.documents import DATED, MAKERS, docx
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.media_files import pdf
 
 
 def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:

@@ -15,9 +15,9 @@ import psutil
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.e2e.test_browser import Visit
-from tests.e2e.test_bulk import MB, on_disk, progress
+from tests.support.chromium import Visit
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.large_files import MB, on_disk, progress
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("ffmpeg")]
 

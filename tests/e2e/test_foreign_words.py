@@ -13,9 +13,9 @@ from pkn_protocol.records.model import Comment, Item, Payload, Profile, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.storage.store.records.lookup import get
-from tests.e2e.harness import PKN
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.liar import Liar
+from tests.support.harness import PKN
+from tests.support.inside import Inside, until, until_so
+from tests.support.liar import Liar
 
 ESCAPES = (
     "\x1b[2J",

@@ -6,10 +6,9 @@ from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import befriend, meet
-from tests.e2e.test_stolen_machine import keys_at, note, until_titles
-from tests.e2e.test_upkeep import rows
+from tests.support.inside import Inside, until
+from tests.support.machines import befriend, meet
+from tests.support.sharing import keys_at, note, rows, until_titles
 
 
 async def named(author: Inside, item: str) -> dict[str, bool]:

@@ -13,9 +13,9 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import dag_cbor_cid, did_key
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.lookup import get
-from tests.e2e.inside import Inside, until
-from tests.e2e.liar import Liar
-from tests.pknd.storage.store.test_disk_full import occupy
+from tests.support.homes import occupy
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
 
 pytestmark = pytest.mark.needs("root")
 VOLUME_BYTES = 16 * 1024 * 1024

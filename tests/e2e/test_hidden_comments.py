@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.e2e.test_older_homes import anna_and_bruno
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.homes import anna_and_bruno
 
 OFFER = (
     "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"

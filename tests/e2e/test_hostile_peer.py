@@ -23,10 +23,10 @@ from pkn_protocol.records.payload import BLOCK_BYTES, FAN_OUT, ManifestEntry, bu
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
 from pknd.network.channel.link import Link
-from tests.e2e.harness import PKN
-from tests.e2e.inside import Inside, until
-from tests.pknd.network.channel.party import LOOPBACK, Party
-from tests.pknd.storage.store.people import Person
+from tests.support.harness import PKN
+from tests.support.inside import Inside, until
+from tests.support.party import LOOPBACK, Party
+from tests.support.people import Person
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME, invalid_records
 
 DAY_MS = 86_400_000

@@ -9,7 +9,7 @@ import pytest
 
 from pkn_cli.client import JsonObject, path_of
 from pkn_cli.failures import Failure
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 SLOW_SECONDS = 5.0
 """Far more than any takes here; a daemon that hangs takes longer."""

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 pytestmark = pytest.mark.needs("root")
 

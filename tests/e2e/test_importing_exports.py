@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.harness import Node, running
-from tests.pknd.formats.capture import foreign_exports as made
+from tests.support import foreign_exports as made
+from tests.support.harness import Node, running
 
 
 @pytest.fixture(scope="module")

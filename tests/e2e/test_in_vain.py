@@ -18,9 +18,9 @@ from pknd.daemon import Daemon
 from pknd.network.contents.withheld_texts import ROUNDS
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.liar import Liar
-from tests.e2e.test_dishonest import linked, taken
+from tests.support.inside import Inside, until, until_so
+from tests.support.liar import Liar
+from tests.support.links import linked, taken
 
 TEXT = "turbulence turbulence, said twice"
 

@@ -15,7 +15,7 @@ from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
 
 WEEK = 7 * 24 * 3_600_000
 

@@ -13,9 +13,9 @@ from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.own_settings import setting_blocks
-from tests.e2e.harness import Node, running, wait_for
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import another_machine, befriend, join, until_read, until_same_state, write
+from tests.support.harness import Node, running, wait_for
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, befriend, join, until_read, until_same_state, write
 
 HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
 

@@ -15,7 +15,7 @@ import pytest
 
 from pkn_cli.client import ControlClient
 from pkn_cli.failures import Failure
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 FILES_AN_IMPORT = 120
 BLOCK_BYTES = 40_000

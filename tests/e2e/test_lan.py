@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import running, trust_each_other, wait_for
-from tests.e2e.lan import HostNode, local_network
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.lan import HostNode, local_network
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
 

@@ -13,9 +13,9 @@ from pkn_cli.client import ControlClient
 from pkn_protocol.control.work import ImportRequest
 from pknd.storage.backup.rotation import KEPT, add_backup
 from pknd.storage.home import Home
-from tests.e2e.inside import Inside
-from tests.e2e.machines import befriend, meet, until_read, write
-from tests.e2e.test_old_state import back_up, go_back
+from tests.support.homes import back_up, go_back
+from tests.support.inside import Inside
+from tests.support.machines import befriend, meet, until_read, write
 
 FORMS = ["markdown", "site", "feed", "bundle"]
 

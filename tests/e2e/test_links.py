@@ -13,7 +13,7 @@ import pytest
 from bench.links import crawl, marked_copy
 from pkn_cli.output.markdown import rendered
 from pkn_cli.output.references import item_ref
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 MANY = 70
 SVG = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script><circle r="{}"/></svg>'

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.pknd.formats.capture.test_pictures import photo
-from tests.pknd.formats.media.files import film, pdf
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.media_files import film, pdf
+from tests.support.photos import photo
 
 
 @pytest.fixture(scope="module")

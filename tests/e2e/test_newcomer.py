@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pkn_cli.client import ControlClient, path_of
-from tests.e2e.harness import wait_for
+from tests.support.harness import wait_for
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 MOST_COMMANDS = 5

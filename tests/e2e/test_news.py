@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.e2e.harness import PKN, Node, running, trust_each_other, wait_for
+from tests.support.harness import PKN, Node, running, trust_each_other, wait_for
 
 KEEL = "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway.\n"
 BALLAST = "# Ballast\n\nLead in the keel of a sailing boat makes the righting moment grow with the heel.\n"

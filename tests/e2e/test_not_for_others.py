@@ -3,9 +3,7 @@ they may ask for by name is answered as if it did not exist."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 
@@ -13,72 +11,16 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, did_key, raw_cid
-from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BLOCK_BYTES
-from pknd.daemon import Daemon
 from pknd.network.channel.blocks import token_text
-from pknd.network.channel.frames import FrameSocket
 from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
-from pknd.storage.store.records.lookup import Filter, listed
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
+from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.titles import titles
 
 SECRET = b"The walnut ledger lies under the third zinnia."
 WORDS = (b"walnut", b"zinnia", b"Ledger", b"Cellar")
-
-
-@dataclass
-class Tap:
-    """Everything that comes to a daemon over its connections: frames after the handshake, and blocks."""
-
-    frames: list[bytes] = field(default_factory=list)
-    blocks: list[bytes] = field(default_factory=list)
-
-    def listen(self, daemon: Daemon) -> None:
-        network: Any = daemon.network
-        make_link, fetch = network._link, network._fetch
-
-        def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Link:
-            socket: Any = frames
-            receive = socket.receive
-
-            async def tapped() -> bytes:
-                frame: bytes = await receive()
-                self.frames.append(frame)
-                return frame
-
-            socket.receive = tapped
-            link: Link = make_link(frames, *given, **more)
-            return link
-
-        async def tapped_fetch(link: Link, cid: Cid, most_bytes: int) -> bytes | None:
-            block: bytes | None = await fetch(link, cid, most_bytes)
-            self.blocks.append(block or b"")
-            return block
-
-        network._link, network._fetch = tapped_link, tapped_fetch
-
-    def came(self, words: bytes) -> bool:
-        return any(words in part for part in (*self.frames, *self.blocks))
-
-
-def on_disk(person: Inside, words: bytes) -> bool:
-    return any(words in path.read_bytes() for path in person.folder.rglob("*") if path.is_file())
-
-
-def titles(person: Inside) -> set[str]:
-    found = person.env.store.read_now(lambda db: listed(db, Filter(now=person.now()), limit=50))
-    return {held.record.body.title for held in found if isinstance(held.record.body, Item)}
-
-
-async def dial(one: Daemon, other: Daemon) -> Link:
-    return await one.network.dial("127.0.0.1", other.network.port)
-
-
-async def in_step(daemon: Daemon, *, peers: int) -> None:
-    await until("all peers", lambda: len(daemon.sync.peers()) == peers)
-    for peer in daemon.sync.peers().values():
-        await peer.in_step.wait()
 
 
 Answer = tuple[int, dict[str, str], bytes]

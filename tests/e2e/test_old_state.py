@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import os
 import shutil
 from pathlib import Path
 
@@ -15,36 +13,18 @@ from pkn_protocol.control.folders import PAUSED, FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pknd.base.errors import DomainError
 from pknd.social.people.recovery_writer import is_written
-from pknd.storage.backup.create import make_backup
-from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import backups
 from pknd.storage.store.social.recovery import own_recovery_records
-from tests.e2e.harness import Node, running
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
-from tests.e2e.test_not_for_others import titles
-from tests.pknd.faces.web.test_pages import Browser
+from tests.support.harness import Node, running
+from tests.support.homes import back_up, go_back
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
+from tests.support.page import Browser
+from tests.support.titles import titles
 
 YEAR_MS = 365 * 86_400_000
-
-
-async def back_up(person: Inside) -> None:
-    await asyncio.to_thread(
-        make_backup,
-        Home(person.folder),
-        person.folder.with_suffix(".backup"),
-        with_files=True,
-        now=person.now(),
-        random_bytes=os.urandom,
-        progress=lambda *_: None,
-    )
-
-
-def go_back(person: Inside) -> None:
-    file = person.folder.with_suffix(".backup")
-    restore(Home(person.folder), file, secret="", replace=True, now=person.now(), progress=lambda *_: None)
 
 
 async def is_paused(person: Inside) -> bool:

@@ -22,18 +22,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
+from tests.support.homes import HOMES, anna_and_bruno
 
-HOMES = Path(__file__).parent / "homes"
 AUTHOR = "did:key:z6MkeoJgSxh4ptZePDXaLJj266R1j9Avj2znQGBv2mW4QsAG"
-
-
-def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
-    with tarfile.open(HOMES / f"schema-{schema}.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
-    for name in ("anna", "bruno"):
-        (tmp_path / name).chmod(0o700)
-    return Node("Anna", tmp_path), Node("Bruno", tmp_path)
 
 
 @pytest.fixture

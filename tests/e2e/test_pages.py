@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import START_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import START_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
 
 PAGE = "# Sourdough\n\nFeed it daily. Keep it warm.\n\nUse rye flour.\n\nBake at 230 degrees.\n"
 CHANGES = (("daily", "twice a day"), ("rye", "spelt"), ("230", "240"))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
 
 SECRET = "The walnut ledger lies under the third zinnia."
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 NOTES = STRANGER_RECORDS + 1500
 

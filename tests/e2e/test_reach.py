@@ -15,10 +15,10 @@ import pytest
 from pkn_protocol.records.ids import did_key
 from pknd.network.reach.direct import CALLER_BURST
 from tests.conftest import REPOSITORY
-from tests.e2e import lying_friend
-from tests.e2e.harness import PKN, running, trust_each_other, wait_for
-from tests.e2e.internet import Machine, internet
-from tests.pknd.network.channel.party import Party
+from tests.support import lying_friend
+from tests.support.harness import PKN, running, trust_each_other, wait_for
+from tests.support.internet import Machine, internet
+from tests.support.party import Party
 
 pytestmark = pytest.mark.needs("routers")
 long = pytest.mark.long

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from pkn_cli.client import path_of
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 OF_ADA = ["Orchard", "Tin"]
 STRANGER = "legal winner thank year wave sausage worth useful " * 2 + (

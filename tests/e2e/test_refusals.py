@@ -21,13 +21,13 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import did_key
-from pknd.daemon import Daemon
 from pknd.library.items.verifier import Verifier
 from pknd.main import HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store
-from tests.e2e.harness import PKN, Node, running
-from tests.e2e.inside import Inside, until_so
+from tests.support.harness import PKN, Node, running
+from tests.support.inside import Inside, until_so
+from tests.support.titles import listed_titles
 
 KEPT = "The quince hedge was planted in March."
 VOLUME_BYTES = 8 * 1024 * 1024
@@ -153,14 +153,11 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
 ) -> None:
     inside, ben = Inside("Ada", tmp_path), Inside("Ben", tmp_path)
 
-    async def titles(daemon: Daemon) -> list[str]:
-        return [item.title for item in (await daemon.items.listed(ListFilter())).items]
-
     async with ben.running() as b:
         async with inside.running() as a:
             await b.people.trust(did_key(a.people.view.me), petname="Ada")
             await b.network.dial("127.0.0.1", a.network.port)
-            await until_so("Ben to have it", lambda: titles(b), ["Hedges"])
+            await until_so("Ben to have it", lambda: listed_titles(b), {"Hedges"})
             [item] = (await b.items.listed(ListFilter())).items
             assert (await b.items.show(item.id, fetch=True, timeout_s=20)).text is not None
         spoil(ada.home / DATABASE_NAME)
@@ -171,7 +168,7 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
             await a.network.dial("127.0.0.1", b.network.port)
 
             async def is_back() -> bool:
-                return "Hedges" in await titles(a)
+                return "Hedges" in await listed_titles(a)
 
             await until_so("it to come back", is_back, True)
             shown = await a.items.show(item.id, fetch=True, timeout_s=20)

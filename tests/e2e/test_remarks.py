@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.harness import CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
 
 
 def seen_by(node: Node, item: str) -> dict[str, Any]:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from pkn_protocol.control.items import PublishRequest
 from pknd.storage.store.engine.backups import backups
-from tests.e2e.harness import PKN, Node, running, wait_for
-from tests.e2e.inside import Inside
+from tests.support.harness import PKN, Node, running, wait_for
+from tests.support.inside import Inside
 
 TEXTS = 40
 

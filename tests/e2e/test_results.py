@@ -11,10 +11,10 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import Hit, QueryRequest, Scope
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Comment, Rating
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.e2e.inside import Inside
-from tests.e2e.liar import Liar
-from tests.e2e.test_dishonest import linked, taken
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.inside import Inside
+from tests.support.liar import Liar
+from tests.support.links import linked, taken
 
 KEEL = (
     "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway; lead in the bulb lowers "

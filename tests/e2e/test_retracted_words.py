@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
-from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
 from pknd.storage.store.engine.backups import backups
-from tests.e2e.inside import Inside, until, until_so
+from tests.support.inside import Inside, until, until_so
+from tests.support.titles import listed_titles
 
 LARGE_LINES = 8_000
 """Some 250 KiB: its block is a file, and it is fetched by who wants it."""
@@ -31,10 +31,6 @@ def holding(person: Inside, words: bytes) -> list[str]:
             # A log of the database that was just folded in.
             continue
     return sorted(found)
-
-
-async def titles(daemon: Daemon) -> set[str]:
-    return {item.title for item in (await daemon.items.listed(ListFilter())).items}
 
 
 async def trust(one: Daemon, other: Daemon, name: str) -> None:
@@ -57,15 +53,15 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
         sealed = await a.items.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
         await a.items.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
         everything = {"Xylotomist", "Steps", "Zugzwanger", "Staying"}
-        await until_so("Ben to have all", lambda: titles(b), everything)
-        await until_so("Cat to have what is public", lambda: titles(c), everything - {"Zugzwanger"})
+        await until_so("Ben to have all", lambda: listed_titles(b), everything)
+        await until_so("Cat to have what is public", lambda: listed_titles(c), everything - {"Zugzwanger"})
         for daemon in (b, c):
             for item in (short, large):
                 shown = await daemon.items.show(item.id, fetch=True, timeout_s=20)
                 assert shown.text is not None
         assert (await b.items.show(sealed.id, fetch=True, timeout_s=20)).text is not None
         await a.items.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
-        await until_so("the new version", lambda: titles(c), {"Xylotomist again", "Steps", "Staying"})
+        await until_so("the new version", lambda: listed_titles(c), {"Xylotomist again", "Steps", "Staying"})
         for person in (ann, ben, cat):
             await person.env.store.back_up()
         # So the search finds them where they are: in databases, blocks and backups.
@@ -81,7 +77,7 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
         for item in (short, large, sealed):
             await a.items.retract(item.id)
         for person, daemon in ((ann, a), (ben, b), (cat, c)):
-            await until_so(f"{person.name} to know", lambda d=daemon: titles(d), {"Staying"})  # type: ignore[misc]
+            await until_so(f"{person.name} to know", lambda d=daemon: listed_titles(d), {"Staying"})  # type: ignore[misc]
             for word in (*PUBLIC, *SEALED):
                 await until(
                     f"{word!r} to be gone at {person.name}'s",

@@ -13,8 +13,9 @@ from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id
 from pknd.daemon import Daemon
 from pknd.storage.store.social.circles import epochs
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.test_not_for_others import Tap, dial, in_step, on_disk, titles
+from tests.support.inside import Inside, until, until_so
+from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.titles import titles
 
 WORDS = "A quiet kestrel hovers there"
 CHANGED = "A quiet buzzard circles there"

@@ -19,8 +19,8 @@ from pknd.daemon import Daemon
 from pknd.network.channel import link as channel_link
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import ingest
-from tests.e2e.inside import Inside, until
-from tests.e2e.liar import Liar
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
 
 TEN_MINUTES = 600_000
 TWO_HOURS = 7_200_000

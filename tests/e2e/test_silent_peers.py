@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 PEOPLE, SILENT, NOTES = 8, 5, 4
 WORDS = ("turbulence", "boundary", "layer")

@@ -17,11 +17,11 @@ from pknd.transfer.exporting.exports import Exports
 from pknd.transfer.exporting.layout import Exported
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path
 from pknd.transfer.exporting.site.pages import PER_PAGE
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
-from tests.e2e.inside import Inside
-from tests.e2e.test_browser import chromium as chromium
-from tests.pknd.formats.capture.test_pictures import photo
-from tests.pknd.transfer.exporting.test_feeds import BASE, read
+from tests.support.chromium import chromium as chromium
+from tests.support.feeds import BASE, read
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.inside import Inside
+from tests.support.photos import photo
 
 NOTES = {
     "dunes.md": "---\ntags: [sand, c++]\n---\n# Dunes\n\nSee [[Föhn]], [more](plan.md).\n\n![it](red.jpg)\n",

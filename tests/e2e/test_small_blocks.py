@@ -14,9 +14,9 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import Cid, did_key, raw_cid
 from pknd.network.channel.link import Link
-from tests.e2e.inside import Inside, until
-from tests.e2e.liar import Liar
-from tests.e2e.test_dishonest import linked
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
+from tests.support.links import linked
 
 
 def complete(one: Inside) -> list[Cid]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from pathlib import Path
 
@@ -11,56 +10,21 @@ import pytest
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest
-from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.social.people.recovery_writer import is_written
-from pknd.storage.home import open_home
-from pknd.storage.keys.secrets import recover_keys
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.records.removed_devices import is_complete
-from pknd.storage.store.social.circles import epochs
-from pknd.storage.store.social.recovery import current_recovery_records
-from tests.e2e.inside import Inside, until, until_so
-from tests.e2e.machines import another_machine, befriend, join
-from tests.e2e.test_circles import comments, key
-from tests.e2e.test_not_for_others import dial, titles
-from tests.pknd.storage.store.people import Person
+from tests.support.inside import Inside, until
+from tests.support.links import dial
+from tests.support.machines import another_machine, befriend, join
+from tests.support.people import Person
+from tests.support.sharing import comments, key, keys_at, note, type_words, until_state_is_kept, until_titles
+from tests.support.titles import titles
 
 MALLORY = Person("Mallory").author
-
-
-async def note(person: Inside, title: str, audience: str = "trusted") -> str:
-    return (
-        await person.daemon.items.publish(PublishRequest(text=f"# {title}\n\ntext", audience=audience))
-    ).id
-
-
-async def until_titles(expected: set[str], *people: Inside) -> None:
-    for person in people:
-
-        async def held(person: Inside = person) -> set[str]:
-            return titles(person)
-
-        await until_so(f"{expected} at {person.name}'s", held, expected)
-
-
-async def until_state_is_kept(person: Inside, friend: Inside) -> None:
-    me = person.env.keys.author
-
-    def last(holder: Inside) -> object:
-        return holder.env.store.read_now(lambda db: current_recovery_records(db, me))
-
-    await until("the own state", lambda: person.env.store.read_now(lambda db: is_written(db, me)))
-    await until("the friend to keep it", lambda: last(person) == last(friend))
-
-
-def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
-    assert lost.env.keys.author_key is not None
-    seed = lost.env.keys.author_key.seed
-    recover_keys(open_home(new.folder).keys, seed, random_bytes=os.urandom, in_use=new_key, new_key=new_key)
 
 
 async def remove(
@@ -74,10 +38,6 @@ async def until_removed(lost: Inside, friend: Inside) -> None:
     gone = (lost.env.keys.author, lost.env.keys.device)
     await until("the removal", lambda: friend.env.store.read_now(lambda db: is_complete(db, *gone)))
     await until("its effect", lambda: gone in friend.daemon.people.view.removed)
-
-
-def keys_at(person: Inside) -> set[bytes]:
-    return {one.key.tag for one in person.env.store.read_now(epochs)}
 
 
 async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 
 def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:

@@ -11,8 +11,8 @@ import pytest
 from bench.documents import texts, write_folder
 from pkn_protocol.records.ids import AuthorId, parse_did_key
 from pkn_protocol.trust.quotas import stranger_quota
-from tests.e2e.harness import running, wait_for
-from tests.e2e.lan import HostNode, Lan, local_network
+from tests.support.harness import running, wait_for
+from tests.support.lan import HostNode, Lan, local_network
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.long]
 

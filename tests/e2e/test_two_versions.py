@@ -13,7 +13,6 @@ import pytest
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import GREATEST_VERSION, LEAST_VERSION
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
@@ -21,7 +20,8 @@ from pknd import daemon as daemon_module
 from pknd.daemon import Daemon
 from pknd.network.channel.network import Network
 from pknd.storage.store.records.ingest import ingest
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
+from tests.support.titles import found_titles
 
 
 @asynccontextmanager
@@ -31,12 +31,6 @@ async def speaking(one: Inside, versions: tuple[int, int]) -> AsyncIterator[Daem
         patch.setattr(daemon_module, "Network", partial(Network, versions=versions))
         async with one.running() as daemon:
             yield daemon
-
-
-async def titles(daemon: Daemon, words: str) -> list[str]:
-    request = QueryRequest(query=words, scope=Scope.LOCAL)
-    last = [update async for update in daemon.queries.query(request)][-1]
-    return sorted(hit.title for hit in last.result.hits)
 
 
 async def test_a_program_that_speaks_a_further_version_shares_everything_with_this_one(
@@ -53,7 +47,7 @@ async def test_a_program_that_speaks_a_further_version_shares_everything_with_th
         both = ["From the newer", "From the older"]
         for one, daemon in ((old, a), (new, b)):
             await until("both notes", lambda one=one: len(noted(one)) == 2)  # type: ignore[misc]
-            assert await titles(daemon, "molluscs") == both
+            assert sorted(await found_titles(daemon, "molluscs", peers=0)) == both
 
 
 def noted(one: Inside) -> list[object]:

@@ -13,18 +13,11 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
-from pknd.loops import Upkeep
-from tests.e2e.inside import Inside, until
-from tests.e2e.machines import befriend, key, meet, until_read
-from tests.e2e.test_not_for_others import titles
-from tests.e2e.test_stolen_machine import note, until_titles
-from tests.pknd.storage.store.people import Person
-
-DAY = 24 * 3_600_000
-
-
-def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]:
-    return person.env.store.read_now(lambda db: set(db.execute(query, values)))
+from tests.support.inside import Inside, until
+from tests.support.machines import befriend, key, meet, until_read
+from tests.support.people import Person
+from tests.support.sharing import DAY, keep_up, note, rows, until_titles
+from tests.support.titles import titles
 
 
 def holdings(person: Inside) -> set[tuple[object, ...]]:
@@ -34,14 +27,6 @@ def holdings(person: Inside) -> set[tuple[object, ...]]:
         " UNION SELECT 'device', device, 0 FROM device UNION SELECT 'key', tag, 0 FROM epoch"
         " UNION SELECT 'peer', device, 0 FROM peer",
     )
-
-
-async def keep_up(person: Inside, days: int) -> None:
-    person.offset, daemon = days * DAY, person.daemon
-    await daemon.people.refresh()
-    await Upkeep(
-        person.env, daemon.people, daemon.recovery, daemon.retention, daemon.dialer, daemon.candidates
-    ).once()
 
 
 async def expect_nothing_lost(*people: Inside) -> None:

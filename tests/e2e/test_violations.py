@@ -10,8 +10,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.daemon import Daemon
 from pknd.network.peers.conduct import FIRST_REFUSAL_MS
-from tests.e2e.inside import Inside, until
-from tests.e2e.liar import Liar
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
 
 
 async def refusal(liar: Liar, daemon: Daemon) -> str:

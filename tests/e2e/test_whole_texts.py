@@ -10,7 +10,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.term_vector import TermVector
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import name_of
-from tests.e2e.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
 WORDS = " ".join(f"word{number} word{number}" for number in range(1200))
 """More different words, each twice, than a summary holds: one that stands once is not among them."""

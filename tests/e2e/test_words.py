@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import PKN, WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import PKN, WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
 
 
 @pytest.fixture(scope="module")

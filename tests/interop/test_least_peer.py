@@ -6,9 +6,9 @@ import asyncio
 from pathlib import Path
 
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.summaries import ListFilter
-from tests.e2e.inside import Inside, until, until_so
 from tests.interop.least_peer import LeastPeer
+from tests.support.inside import Inside, until, until_so
+from tests.support.titles import listed_titles
 
 
 async def test_a_peer_with_the_least_publishes_and_gets_what_is_new(tmp_path: Path) -> None:
@@ -16,11 +16,7 @@ async def test_a_peer_with_the_least_publishes_and_gets_what_is_new(tmp_path: Pa
     async with ann.running() as daemon:
         talk = asyncio.create_task(least.run(daemon.network.port))
 
-        async def titles() -> set[str]:
-            listed = await daemon.items.listed(ListFilter())
-            return {item.title for item in listed.items}
-
-        await until_so("the note of the other program", titles, {least.title})
+        await until_so("the note of the other program", lambda: listed_titles(daemon), {least.title})
         await daemon.items.publish(PublishRequest(text="# Tides\n\nTwelfths.", audience="public"))
         await until(
             "the daemon's note to arrive",

@@ -7,10 +7,10 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from tests.e2e.harness import wait_for
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role, Text
 from tests.life.world import MARKER, World
+from tests.support.harness import wait_for
 
 
 def meet(world: World) -> None:

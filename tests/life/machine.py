@@ -10,8 +10,8 @@ from typing import Any
 from pkn_cli.client import path_of
 from pkn_cli.failures import Failure
 from pknd.storage.store.engine.backups import backups
-from tests.e2e.harness import Node, wait_for
 from tests.life.model import PERSON_AT, Audience, Item, Role, Text
+from tests.support.harness import Node, wait_for
 
 _ABSENT = ("no-such-item", "retracted", "unreachable", "timed-out")
 _FETCH = (("timeout_ms", "1000"),)

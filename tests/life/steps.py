@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pkn_cli.failures import Failure
-from tests.e2e.harness import wait_for
 from tests.life.checks import meet
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role
 from tests.life.world import World, others_than
+from tests.support.harness import wait_for
 
 T = TypeVar("T")
 Step = Callable[[World, Machine], None]

@@ -7,8 +7,8 @@ from contextlib import closing
 from pathlib import Path
 
 from pknd.storage.store.engine.backups import backups
-from tests.e2e.harness import running, trust_each_other, wait_for
 from tests.life.world import World
+from tests.support.harness import running, trust_each_other, wait_for
 
 
 def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_path: Path) -> None:

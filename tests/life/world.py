@@ -13,9 +13,9 @@ from pathlib import Path
 from pkn_cli.failures import Failure
 from pknd.network.devices.joining import DeviceJoin, device_invitation
 from pknd.storage.home import open_home
-from tests.e2e.harness import wait_for
 from tests.life.machine import Machine
 from tests.life.model import PEOPLE, PERSON_AT, Model
+from tests.support.harness import wait_for
 
 _LETTERS = "bcdfghklmnp"
 MARKER = re.compile(f"qz[{_LETTERS}]{{10}}".encode())

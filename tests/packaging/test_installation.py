@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Node, running
+from tests.support.harness import Node, running
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 NEWEST_MINOR = 20

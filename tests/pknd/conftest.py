@@ -14,8 +14,8 @@ import pytest
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.people import NOW, Person
 
 
 @pytest.fixture(scope="session")

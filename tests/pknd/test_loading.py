@@ -11,8 +11,8 @@ from functools import partial
 from http.server import HTTPServer, SimpleHTTPRequestHandler
 from pathlib import Path
 
-from tests.e2e.harness import Node, running
-from tests.pknd.formats.http_client.site import certificate
+from tests.support.harness import Node, running
+from tests.support.site import certificate
 
 ON_DEMAND = {
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),

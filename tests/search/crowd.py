@@ -19,9 +19,9 @@ from pknd.library.search.unread_comments import put_comments, unread_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.rows import parts
-from tests.pknd.storage.store.people import NOW, Person
 from tests.sim.people import make_ties
 from tests.sim.settings import Settings
+from tests.support.people import NOW, Person
 
 ITEMS, REMARKS = 3, 1
 """By each honest person; remarks of each kind."""

@@ -26,8 +26,8 @@ from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.people import set_opinion
-from tests.pknd.storage.store.people import NOW
 from tests.search.crowd import Size, Town
+from tests.support.people import NOW
 
 SHOWN = 10
 SMALL = Size(people=60, invented=30, careless=1, times=20)

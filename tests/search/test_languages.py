@@ -22,7 +22,7 @@ from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter, Held
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 NOTES = Path(__file__).parent / "notes"
 LANGUAGES = ("de", "fr", "es", "ru", "zh", "ja")

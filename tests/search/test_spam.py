@@ -29,7 +29,7 @@ from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 SPAM = 2000
 GARDENS = Path(__file__).resolve().parents[2] / "demo" / "gardens"

@@ -1,7 +1,7 @@
 """Writes docs/commands.md and the manual page from the commands' own --help, and the other pages' parts that
 follow from code.
 
-`python tools/docs/generate.py` writes them, `--check` says whether they are up to date (exit status 1 if not).
+`python tools/docs/generate.py` writes them, `--check` exits with 1 if they are out of date.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Writes the parts of the pages that follow from the code: shapes, settings, an exchange, limits.
 
-`python tools/docs/reference.py` writes them, `--check` says whether they are up to date (exit status 1 if not).
+`python tools/docs/reference.py` writes them, `--check` exits with 1 if they are out of date.
 """
 
 from __future__ import annotations

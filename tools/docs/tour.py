@@ -1,7 +1,7 @@
 """The tour in docs/tour.md: real commands on real daemons, and their output.
 
-`python tools/docs/tour.py` runs it, and writes the page and its part of the README. A test runs it too and compares
-what stays the same from run to run. Both people are on one machine, so each home listens on 127.0.0.1.
+`python tools/docs/tour.py` runs it, and writes the page and its part of the README. A test runs it too and
+compares what stays the same from run to run. Both daemons listen on 127.0.0.1.
 """
 
 from __future__ import annotations

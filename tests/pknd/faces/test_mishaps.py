@@ -17,9 +17,9 @@ import aiohttp
 import pytest
 
 from pknd.storage.home import open_home
-from tests.e2e.harness import Node, running
-from tests.e2e.inside import Inside
-from tests.pknd.faces.web.test_pages import Browser, anna, browser, published
+from tests.support.harness import Node, running
+from tests.support.inside import Inside
+from tests.support.page import Browser, anna, browser, published
 
 __all__ = ["anna", "browser"]
 

@@ -27,7 +27,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.retention import lift_floors, usage
 from pknd.storage.store.social.peers import met
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 DAY = 24 * 3_600_000
 

@@ -34,9 +34,10 @@ from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.sources.source_files import Source, SourceFile, put_sources, was_retracted
 from pknd.storage.store.store import Store
-from tests.e2e.inside import Inside
-from tests.pknd.storage.store.people import NOW, Person
-from tests.pknd.transfer.importing.test_importing_again import imported
+from tests.support.folders import imported
+from tests.support.homes import garbage
+from tests.support.inside import Inside
+from tests.support.people import NOW, Person
 
 PAGE = 4096
 NOTES = 400
@@ -103,10 +104,6 @@ def no_header(path: Path) -> None:
 
 def first_page(path: Path) -> None:
     overwrite(path, 0, 1)
-
-
-def garbage(path: Path) -> None:
-    path.write_bytes(b"not a database " * 1000)
 
 
 def items(home: Path) -> int:

@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 
 from pkn_protocol.records.circles import (
     CannotOpen,
-    EpochKey,
     grant_bodies,
     grant_boxes,
     membership_proof,
@@ -21,25 +20,10 @@ from pkn_protocol.records.circles import (
 from pkn_protocol.records.codec import verify_record
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import DeviceId
-from pkn_protocol.records.model import Grant, Item, Record, Sealed
+from pkn_protocol.records.model import Grant, Item, Sealed
 from pkn_protocol.records.signing import Ed25519Key
+from tests.support.records import EPOCH, NONCE, OTHER, granted, inner
 from tests.vectors.generate import DEVICE, MEMBER, signed
-
-EPOCH = EpochKey(b"e" * 32)
-OTHER = EpochKey(b"f" * 32)
-NONCE = b"n" * 24
-
-
-def inner(title: str = "For few", **more: object) -> Record:
-    return signed("note", Item(title=title), audience="trusted", **more)
-
-
-def granted(members: list[Ed25519Key], earlier: list[EpochKey] | None = None) -> Record:
-    count = grant_boxes(len(members))
-    seeds = b"".join(bytes((n % 255 + 1,)) * 32 for n in range(count))
-    devices = [DeviceId(member.public) for member in members]
-    [body] = grant_bodies(EPOCH, members=devices, earlier=earlier or [], seeds=seeds, nonce=NONCE)
-    return signed("grant", body)
 
 
 def test_members_open_what_was_sealed() -> None:

@@ -24,9 +24,7 @@ from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, decode_manife
 from pkn_protocol.records.recovery import SelfState, open_recovery
 from pkn_protocol.records.signing import Ed25519Key, is_valid_public_key, verify
 from pkn_protocol.records.walk import BadBlock, PayloadWalk, WantedBlock, check_block, check_place
-from tests.protocol.records.test_circles import EPOCH, NONCE, OTHER, granted, inner
-from tests.protocol.records.test_payloads import tree
-from tests.protocol.records.test_recovery import written
+from tests.support.records import EPOCH, NONCE, OTHER, granted, inner, tree, written
 from tests.vectors.generate import AUTHOR, DEVICE, ME, MEMBER, TIME, signed
 
 SIZE = 4 * BLOCK_BYTES + 5

@@ -15,8 +15,6 @@ from pkn_protocol.records.payload import (
     SEALED_CHUNK_BYTES,
     BadChunk,
     BadManifest,
-    ManifestEntry,
-    build_tree,
     chunk_count,
     cut,
     decode_manifest,
@@ -26,18 +24,7 @@ from pkn_protocol.records.payload import (
     tree_levels,
 )
 from pkn_protocol.records.walk import BadBlock, PayloadWalk
-
-
-def tree(size: int) -> tuple[Payload, dict[Cid, bytes]]:
-    """A payload of `size` bytes, with its blocks; equal chunks are one block."""
-    whole, rest = divmod(size, BLOCK_BYTES)
-    leaves = [bytes(BLOCK_BYTES)] * whole + ([bytes(rest)] if rest or not whole else [])
-    entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in leaves]
-    root, manifests = build_tree(entries)
-    return Payload("x/y", size, root), {
-        **{e.cid: b for e, b in zip(entries, leaves, strict=True)},
-        **dict(manifests),
-    }
+from tests.support.records import tree
 
 
 @pytest.mark.parametrize(

@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from hashlib import sha256
-from itertools import count
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.codec import decode_record, sign_record, verify_record
-from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES, RECORD_BYTES, TIME_MOST
-from pkn_protocol.records.model import Record, Unknown
+from pkn_protocol.records.model import Unknown
 from pkn_protocol.records.recovery import (
     MOST_PARTS,
     DatedState,
@@ -23,9 +19,9 @@ from pkn_protocol.records.recovery import (
     SelfState,
     merged_people,
     open_recovery,
-    recovery_records,
     unknown_to,
 )
+from tests.support.records import written
 from tests.vectors.generate import AUTHOR, DEVICE, ME, MEMBER, TIME
 
 keys = st.binary(min_size=32, max_size=32)
@@ -37,22 +33,6 @@ people = st.builds(
     KnownPerson, keys.map(AuthorId), st.sampled_from(["trusted", "blocked", "none"]), st.none() | names, times
 )
 epochs = st.builds(KnownEpoch, keys, st.just("trusted"), times)
-
-
-def seeds() -> Iterator[bytes]:
-    return (sha256(b"%d" % number).digest() for number in count())
-
-
-def written(state: SelfState) -> list[Record]:
-    return recovery_records(
-        state,
-        author=ME,
-        key=DEVICE,
-        devices=[DeviceId(DEVICE.public)],
-        time=TIME,
-        replaces=(),
-        seeds=seeds(),
-    )
 
 
 @settings(max_examples=50)

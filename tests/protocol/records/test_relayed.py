@@ -14,7 +14,7 @@ from pkn_protocol.records.codec import decode_record, sign_record
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Comment, Record, Tagging, Unknown
 from pkn_protocol.records.relayed import KIND, open_relayed
-from tests.protocol.records.test_circles import granted
+from tests.support.records import granted
 from tests.vectors.generate import DEVICE, ME, MEMBER, TIME
 from tests.vectors.relayed import ITEM, READERS_DEVICE, device, profile, relayed, remark, with_effect
 

@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.variants import Likeness, Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 ANN, BEN = Person("ann"), Person("ben")
 TEXT = (

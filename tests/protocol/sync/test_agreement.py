@@ -7,18 +7,11 @@ from dataclasses import replace
 import pytest
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.circles import EpochKey
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
+from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.sync.agreement import Agreement
-from pkn_protocol.sync.facts import Circle, Horizon, Meeting, RecordFacts, RowName
+from pkn_protocol.sync.facts import Horizon, RecordFacts, RowName
 from pkn_protocol.sync.negotiation import Shared
-from pkn_protocol.sync.wants import PairKey
-
-ANN, BEN, CAT, EVE = (AuthorId(name * 32) for name in (b"a", b"b", b"c", b"e"))
-PAIR = PairKey(b"k" * 32)
-MEETING = Meeting(DeviceId(b"d" * 32), BEN, True, b"t" * 32, PAIR, b"")
-KEY = EpochKey(bytes(range(32)))
-CIRCLE = {KEY.tag: Circle(KEY, ANN)}
+from tests.support.agreement import ANN, BEN, CAT, CIRCLE, EVE, KEY, MEETING, PAIR
 
 
 def facts(number: int, *, scope: bytes = b"") -> RecordFacts:

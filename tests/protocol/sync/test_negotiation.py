@@ -14,8 +14,8 @@ from pkn_protocol.sync.effects import Send
 from pkn_protocol.sync.facts import Horizon
 from pkn_protocol.sync.negotiation import PROVE_EVERY_MS, TELL_AGAIN_MS, Negotiation, Shared
 from pkn_protocol.sync.outbox import Outbox
-from tests.protocol.sync.test_agreement import ANN, BEN, CAT, CIRCLE, MEETING
 from tests.protocol.sync.world import NOW
+from tests.support.agreement import ANN, BEN, CAT, CIRCLE, MEETING
 
 TWO, THREE = Horizon(ANN, {ANN: 0, BEN: 1}), Horizon(ANN, {ANN: 0, BEN: 1, CAT: 1})
 FLOORED = replace(THREE, floors={CAT: (NOW, dag_cbor_cid(b"floor"))})

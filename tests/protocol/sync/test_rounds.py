@@ -14,7 +14,7 @@ from pkn_protocol.sync.fetch_queue import ASKED_MS
 from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import BELOW_FLOOR
-from tests.protocol.sync.test_timing import ANN, MEETING, NOW, PAIR, Side
+from tests.support.sync_side import ANN, MEETING, NOW, PAIR, Side
 
 CLAIMED, ANNOUNCED, FREE, ORPHAN = map(dag_cbor_cid, (b"claimed", b"announced", b"free", b"orphan"))
 

@@ -6,7 +6,7 @@ import pytest
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.trust.vouches import standing_vouches
-from tests.protocol.trust.test_vouches import NOW, author, vouch
+from tests.support.vouches import NOW, author, vouch
 
 STANDS = {author("anna"): {author("bruno")}}
 

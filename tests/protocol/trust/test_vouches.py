@@ -2,31 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 from itertools import permutations
-from typing import Any
 
-from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.model import Record, Vouch
-from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.trust.vouches import standing_vouches
+from tests.support.vouches import NOW, author, vouch
 
-NOW = 1_790_000_000_000
 HOUR = 3_600_000
-
-
-def key(name: str) -> Ed25519Key:
-    return Ed25519Key.from_seed(hashlib.sha256(name.encode()).digest())
-
-
-def author(name: str) -> AuthorId:
-    return AuthorId(key(name).public)
-
-
-def vouch(by: str, person: str, time: int, *, vouched: bool = True, **fields: Any) -> Record:
-    body, device = Vouch(author(person), vouched), key(f"{by}'s device")
-    return sign_record(author=author(by), key=device, time=time, kind="vouch", body=body, **fields)
 
 
 def test_a_vouch_stands_until_it_is_withdrawn_in_whatever_order_the_records_come() -> None:

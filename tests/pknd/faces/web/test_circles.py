@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pkn_protocol.records.ids import did_key
-from tests.e2e.inside import Inside
-from tests.pknd.faces.web.test_pages import Browser, anna, browser, published
-from tests.pknd.storage.store.people import Person
+from tests.support.inside import Inside
+from tests.support.page import Browser, anna, browser, published
+from tests.support.people import Person
 
 __all__ = ["anna", "browser"]
 

@@ -12,11 +12,11 @@ from pathlib import Path
 from PIL import Image
 
 from pkn_protocol.control.items import PublishRequest
-from tests.e2e.inside import Inside, until
-from tests.pknd.faces.web.test_pages import Browser, anna, browser  # noqa: F401 - fixtures
-from tests.pknd.formats.capture.test_pictures import photo
-from tests.pknd.formats.media.documents import docx
-from tests.pknd.formats.media.files import pdf
+from tests.support.documents import docx
+from tests.support.inside import Inside, until
+from tests.support.media_files import pdf
+from tests.support.page import Browser, anna, browser  # noqa: F401 - fixtures
+from tests.support.photos import photo
 
 
 async def publish(person: Inside, path: Path, data: bytes) -> str:

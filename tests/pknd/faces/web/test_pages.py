@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import aiohttp
@@ -12,51 +11,12 @@ import pytest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.summaries import ListFilter
-from tests.e2e.inside import Inside
-from tests.e2e.machines import another_machine, join
-from tests.pknd.formats.capture.test_pictures import MAKER, photo
-
-KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
-
-
-class Browser:
-    """A browser that was let in; forms are sent with the token that the page has."""
-
-    def __init__(self, session: aiohttp.ClientSession, address: str) -> None:
-        self.session = session
-        self.address = address
-
-    async def get(self, path: str, **headers: str) -> tuple[int, str]:
-        async with self.session.get(self.address + path, headers=headers) as answer:
-            return answer.status, await answer.text()
-
-    async def send(self, path: str, /, **fields: str) -> tuple[int, str]:
-        _, page = await self.get("/write")
-        found = re.search(r'name="token" value="([^"]+)"', page)
-        assert found is not None
-        async with self.session.post(self.address + path, data={"token": found[1], **fields}) as answer:
-            return answer.status, await answer.text()
-
-
-@pytest.fixture
-async def anna(tmp_path: Path) -> AsyncIterator[Inside]:
-    person = Inside("Anna", tmp_path)
-    async with person.running():
-        yield person
-
-
-@pytest.fixture
-async def browser(anna: Inside) -> AsyncIterator[Browser]:
-    invitation = await anna.daemon.browser.open()
-    address = invitation.partition("/enter/")[0]
-    async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
-        async with session.get(invitation) as answer:
-            assert answer.status == 200
-        yield Browser(session, address)
-
-
-async def published(anna: Inside, text: str, audience: str | None = None) -> str:
-    return (await anna.daemon.items.publish(PublishRequest(text=text, audience=audience))).item
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join
+from tests.support.page import KEY, Browser, published
+from tests.support.page import anna as anna
+from tests.support.page import browser as browser
+from tests.support.photos import MAKER, photo
 
 
 async def test_what_is_written_in_the_page_can_be_read_and_found_there(browser: Browser) -> None:

@@ -7,12 +7,12 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.summaries import ListFilter
-from tests.e2e.inside import Inside
-from tests.pknd.faces.web.test_pages import KEY, Browser, anna, browser
-from tests.pknd.formats.http_client.site import serving, told
-from tests.pknd.library.authoring.test_web_pages import PAGE
-from tests.pknd.transfer.feeds.texts import entry, rss
-from tests.pknd.transfer.folders.test_following import KALE, write
+from tests.support.authoring import PAGE
+from tests.support.feed_texts import entry, rss
+from tests.support.folders import KALE, write
+from tests.support.inside import Inside
+from tests.support.page import KEY, Browser, anna, browser
+from tests.support.site import serving, told
 
 __all__ = ["anna", "browser"]
 

@@ -17,7 +17,7 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.html_markdown import markdown_of_html, markdown_of_xhtml
-from tests.pknd.formats.capture import foreign_exports as made
+from tests.support import foreign_exports as made
 
 
 def unfolded(path: Path) -> Unfolding:

@@ -11,36 +11,14 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from PIL import Image, ImageCms, ImageOps, TiffImagePlugin
+from PIL import Image, ImageOps, TiffImagePlugin
 
 from pknd.formats.capture.changes import joined, reader_of
 from pknd.formats.capture.traces import cleaned, tells_place, without_traces
+from tests.support.photos import MAKER, NORTH_OF, PLACE, SIDEWAYS, photo
 
-MAKER = "Kamerabau AG"
-NORTH_OF = (52.0, 31.0, 12.5)
-SIDEWAYS = 6
-PLACE = 0x8825
 LOCATION = "+52.5200+013.4050/"
 KINDS = ("JPEG", "PNG", "WEBP", "AVIF", "TIFF")
-
-
-def photo(kind: str, *, turned: int = 1, size: tuple[int, int] = (64, 40)) -> bytes:
-    picture = Image.effect_noise(size, 80).convert("RGB")
-    exif = picture.getexif()
-    exif[0x010F] = MAKER
-    exif[0x0112] = turned
-    place = exif.get_ifd(PLACE)
-    place[1], place[2] = "N", NORTH_OF
-    written = BytesIO()
-    if kind == "TIFF":
-        fields = TiffImagePlugin.ImageFileDirectory_v2()
-        fields[0x010F] = MAKER
-        fields[PLACE] = {1: "N", 2: NORTH_OF}
-        picture.save(written, kind, tiffinfo=fields)
-        return written.getvalue()
-    profile = ImageCms.ImageCmsProfile(ImageCms.createProfile("sRGB")).tobytes()
-    picture.save(written, kind, exif=exif, icc_profile=profile)
-    return written.getvalue()
 
 
 @pytest.mark.parametrize("kind", ["JPEG", "PNG", "WEBP"])

@@ -15,7 +15,7 @@ from pknd.base.places import Place, place_of_host, place_of_ip
 from pknd.formats.capture.encodings import decode_page
 from pknd.formats.http_client.client import HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
-from tests.pknd.formats.http_client.site import Loopback, Site, redirect, serving, told
+from tests.support.site import Loopback, Site, redirect, serving, told
 
 
 def as_if_public(address: str) -> Place:

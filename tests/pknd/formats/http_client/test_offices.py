@@ -17,8 +17,8 @@ from pknd.base.places import Place
 from pknd.formats.http_client.authorities import verifying_context
 from pknd.formats.http_client.client import HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
-from tests.e2e.harness import Node, running
-from tests.pknd.formats.http_client.site import Loopback, Site, certificate, redirect, serving, told
+from tests.support.harness import Node, running
+from tests.support.site import Loopback, Site, certificate, redirect, serving, told
 
 
 class OfficeDns(Loopback):

@@ -15,8 +15,7 @@ from pknd.formats.capture.changes import reader_of
 from pknd.formats.capture.media import media_type
 from pknd.formats.media.facts import Facts, Problem
 from pknd.formats.media.reader import MediaReader
-from tests.pknd.formats.capture.test_pictures import photo
-from tests.pknd.formats.media.documents import (
+from tests.support.documents import (
     DATED,
     MAKERS,
     docx,
@@ -30,7 +29,8 @@ from tests.pknd.formats.media.documents import (
     xml,
     zipped,
 )
-from tests.pknd.formats.media.files import pdf
+from tests.support.media_files import pdf
+from tests.support.photos import photo
 
 
 @pytest.fixture(scope="module")

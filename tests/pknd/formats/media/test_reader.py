@@ -15,9 +15,9 @@ from PIL import Image
 
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
-from tests.e2e.harness import wait_for
-from tests.pknd.formats.capture.test_pictures import SIDEWAYS, photo
-from tests.pknd.formats.media.files import film, pdf
+from tests.support.harness import wait_for
+from tests.support.media_files import film, pdf
+from tests.support.photos import SIDEWAYS, photo
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ from pathlib import Path
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 URL = "https://example.org/sloes"
 

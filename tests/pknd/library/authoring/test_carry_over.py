@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.lookup import get
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 GERMAN = "Die Schlehe ist ein Strauch, und ihre Früchte sind erst nach dem ersten Frost genießbar. "
 ENGLISH = "The sloe is a shrub, and its fruits can be eaten only after the first frost of the year. "

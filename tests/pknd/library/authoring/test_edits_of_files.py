@@ -11,7 +11,7 @@ import pytest
 from pkn_cli.client import ControlClient
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pknd.base.advice import in_words
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 
 async def imported(home: Path, *paths: Path) -> dict[str, Any]:

@@ -14,8 +14,8 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Item, Unknown
 from pknd.daemon import Daemon
-from tests.e2e.inside import Inside, until_so
-from tests.pknd.library.authoring.test_pages import TEXT, friends, reaches, refused, seen
+from tests.support.authoring import TEXT, friends, reaches, refused, seen
+from tests.support.inside import Inside, until_so
 
 
 async def befriend(one: Daemon, other: Daemon) -> None:

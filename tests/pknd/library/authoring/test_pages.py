@@ -3,62 +3,22 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import AsyncIterator, Awaitable
-from contextlib import asynccontextmanager
 from pathlib import Path
 
-import pytest
-
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, ItemDetail, Published, PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import CutRequest, MergeRequest
-from pkn_protocol.records.ids import cid_text, did_key, parse_cid, raw_cid
+from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
-from pknd.base.errors import DomainError
-from pknd.daemon import Daemon
 from pknd.library.authoring.successors import replaced_by
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.versions import set_near
-from tests.e2e.inside import Inside, until_so
-from tests.pknd.storage.store.people import NOW, Person
-
-TEXT = "# Rye\n\nFeed it daily.\n\nKeep it warm.\n\nBake at 230 degrees.\n"
-
-
-@asynccontextmanager
-async def friends(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon]]:
-    """Ann and Ben, who trust each other and are connected."""
-    async with Inside("Ann", folder).running() as ann, Inside("Ben", folder).running() as ben:
-        for one, other, name in ((ann, ben, "Ben"), (ben, ann, "Ann")):
-            await one.people.trust(did_key(other.people.view.me), petname=name)
-        await ben.network.dial("127.0.0.1", ann.network.port)
-        yield ann, ben
-
-
-async def seen(daemon: Daemon, ref: str) -> ItemDetail:
-    return await daemon.items.show(ref, fetch=True, timeout_s=5)
-
-
-async def reaches(daemon: Daemon, written: Published) -> None:
-    """Wait until somebody has a version."""
-
-    async def is_here() -> bool:
-        try:
-            return (await seen(daemon, written.id)).text is not None
-        except DomainError:
-            return False
-
-    await until_so("the version", is_here, True)
-
-
-async def refused(act: Awaitable[object], code: str) -> str:
-    with pytest.raises(DomainError) as raised:
-        await act
-    assert raised.value.code == code
-    return str(raised.value)
+from tests.support.authoring import TEXT, friends, reaches, refused, seen
+from tests.support.inside import Inside
+from tests.support.people import NOW, Person
 
 
 async def test_friends_continue_public_pages_and_cut_from_the_rest(tmp_path: Path) -> None:

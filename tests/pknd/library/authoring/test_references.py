@@ -13,8 +13,8 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.batch import Arrival, ingest_many
-from tests.e2e.inside import Inside
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.inside import Inside
+from tests.support.people import NOW, Person
 
 BEGINNING = "bafyrei"
 

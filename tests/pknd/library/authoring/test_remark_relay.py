@@ -42,9 +42,9 @@ from pknd.storage.store.records.relayed import MOST_PASSED_ON
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum, held_of
 from pknd.storage.store.social.circles import add_epoch, latest_grants
 from pknd.storage.store.social.people import devices_of, set_opinion
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
-from tests.pknd.storage.store.test_remarks import undo_migration
+from tests.support.empty_store import new_database
+from tests.support.homes import undo_migration
+from tests.support.people import NOW, Person
 
 ANNA, BRUNO, CHIARA = (Person(name) for name in ("Anna", "Bruno", "Chiara"))
 READERS = {person.author: person for person in (BRUNO, CHIARA)}

@@ -21,7 +21,7 @@ from pkn_protocol.control.work import (
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 
 async def test_one_version_is_not_taken_back_alone_nor_all_for_one(tmp_path: Path) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from pknd.storage.store.social.recovery import begin_recovery
-from tests.e2e.inside import Inside
-from tests.pknd.transfer.importing.test_importing_again import imported, items, write
+from tests.support.folders import imported, items, write
+from tests.support.inside import Inside
 
 
 async def test_a_folder_whose_items_came_back_is_not_doubled(tmp_path: Path) -> None:

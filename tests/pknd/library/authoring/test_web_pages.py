@@ -7,38 +7,14 @@ import gzip
 from pathlib import Path
 
 from pkn_protocol.control.bookmarks import BookmarkFilter
-from pkn_protocol.control.items import EditRequest, Published, PublishRequest
-from pkn_protocol.control.query import Hit, QueryRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
-from pknd.daemon import Daemon
-from tests.e2e.inside import Inside, until_so
-from tests.pknd.formats.http_client.site import redirect, serving, told
-from tests.pknd.formats.media.files import pdf
-from tests.pknd.library.authoring.test_pages import friends, reaches, seen
+from tests.support.authoring import PAGE, finds, friends, hits, keep, reaches, seen
+from tests.support.inside import Inside
+from tests.support.media_files import pdf
+from tests.support.site import redirect, serving, told
 
-FILLER = "".join(
-    f"<p>On day {day} the water rises twice, and falls twice in the harbour.</p>" for day in range(12)
-)
-PAGE = f"""<!doctype html><title>Tides &amp; moons</title><script>tracker()</script>
-<nav><a href="/shop">Merchandise</a></nav>
-<article><h1>Tides &amp; moons</h1>{FILLER}<p>A syzygy brings the highest flood to the café.</p></article>
-<footer>Imprint</footer>""".encode()
 TITLE = "Tides & moons"
-
-
-async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
-    return [update async for update in daemon.queries.query(QueryRequest(query=words))][-1].result.hits
-
-
-async def finds(daemon: Daemon, words: str, *titles: str) -> None:
-    async def found() -> list[str]:
-        return sorted(hit.title for hit in await hits(daemon, words))
-
-    await until_so(f"the results for {words}", found, sorted(titles))
-
-
-async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
-    return await daemon.items.publish(PublishRequest(url=url, audience=audience, text=note, fetch=True))
 
 
 def holds(home: Path, words: bytes) -> bool:

@@ -31,7 +31,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.people import forget_opinion, set_opinion
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 class Reader:

@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import put_setting
 from tests.pknd.library.news.conftest import Reader, titles, told
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 HOUR = 3_600_000
 SECONDS = 20.0

@@ -10,7 +10,7 @@ from pkn_protocol.control.news import NewsLine
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Rating, Record, Share
 from tests.pknd.library.news.conftest import Reader
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 @pytest.fixture(autouse=True)

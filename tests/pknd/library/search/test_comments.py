@@ -20,7 +20,7 @@ from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
 from pknd.storage.store.migrations.m10_comments import comment_words
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 ME = Person("me")
 

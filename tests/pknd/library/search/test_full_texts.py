@@ -16,7 +16,7 @@ from pknd.library.search.full_texts import MOST_READ, MOST_TEXT_BYTES, scored_by
 from pknd.library.search.local import local_query, statistics_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 

@@ -19,12 +19,12 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search import local
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.local import LocalHit, local_query, search, statistics_of, told_statistics
-from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.index import IndexReader, collection, languages
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.social.people import set_opinion
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.indexing import texts
+from tests.support.people import NOW, Person
 
 DAY = 86_400_000
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
@@ -41,13 +41,6 @@ def written(person: Person, title: str, text: str, lang: str = "en") -> Record:
     sketch = make_sketch(analyse(f"{title}\n{text}", lang))
     payload = Payload("text/plain", len(text.encode()), SOME_CID, None)
     return person.record("note", Item(title, lang=lang, sketch=sketch, payload=payload))
-
-
-def texts(held: Mapping[Cid, str]) -> TextOf:
-    def text_of(_db: sqlite3.Connection, one: Held) -> str | None:
-        return held.get(one.record.id)
-
-    return text_of
 
 
 def find(

@@ -21,7 +21,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 ANSWERS = 200
 

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Item, Record
 from pknd.library.search.peer_query import ask_peer
 from pknd.network.channel.link import Link
 from pknd.storage.environment import Environment
-from tests.pknd.network.channel.party import TIME, Party
+from tests.support.party import TIME, Party
 
 LIMIT = 10
 

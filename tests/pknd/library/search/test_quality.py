@@ -17,7 +17,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search.local import local_query, statistics_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 @pytest.mark.needs("collection:cran")

@@ -15,7 +15,7 @@ from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.ratings import Ratings
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter, decoded, get
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 DAY = 86_400_000
 ME, CROWD = Person("me"), [Person(f"crowd {number}") for number in range(30)]

@@ -14,7 +14,7 @@ from pknd.library.items.summaries import Holders
 from pknd.library.search.results import Findings, Presenter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def findings(text: str, people: list[Person], confirmed: set[int]) -> Findings:

@@ -12,7 +12,7 @@ from pknd.library.search.strangers import LEAST_NEAR, Strangers
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import ingest
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def test_how_many_have_a_word_is_counted_once_until_something_changes(

@@ -21,7 +21,7 @@ from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.social.people import set_opinion
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 @pytest.fixture(autouse=True)

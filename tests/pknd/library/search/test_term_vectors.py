@@ -22,9 +22,8 @@ from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter, get_row
-from tests.pknd.library.search.test_local import texts
-from tests.pknd.library.search.test_unread_documents import WORDS, written
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.indexing import WORDS, texts, written
+from tests.support.people import NOW, Person
 
 TOKENS = (
     *WORDS,

@@ -10,7 +10,7 @@ from pknd.library.search import texts
 from pknd.library.search.texts import once_read
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Held, get_row
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def test_a_text_is_read_once_for_each_query_as_far_as_there_is_room(

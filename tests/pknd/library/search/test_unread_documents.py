@@ -8,11 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.payloads import text_payload
-from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.documents import text_stems
-from pkn_protocol.text.analysis import analyse
-from pkn_protocol.text.sketch import make_sketch
 from pknd.formats.capture.html import seen_text
 from pknd.library.search.unread_documents import Unread, apply, change_of, unread
 from pknd.storage.store.contents.blocks import set_complete
@@ -21,32 +17,10 @@ from pknd.storage.store.index import recent, runs
 from pknd.storage.store.index.index import NewDocument, add_documents, tidy_now
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removal import drop_payload, remove_records
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.indexing import WORDS, written
+from tests.support.people import NOW, Person
 
-WORDS = (
-    "C#",
-    "C++",
-    "wi-fi",
-    "1,000",
-    "frost",
-    "walking",
-    "Ärger",
-    "機械学習",
-    "naïve",
-    "f",
-    "net",
-    "résumé",
-)
 PAGE = "<title>Frost</title><script>var c = hidden</script><p>The <b>frost</b> of May.</p>"
-
-
-def written(person: Person, number: int, text: str, kind: str, tags: tuple[str, ...] = ()) -> Record:
-    sketch = make_sketch(analyse(f"Note {number} on C#\n{text}", "en"))
-    payload = text_payload(text)
-    payload = type(payload)(kind, payload.size, payload.cid)
-    return person.record(
-        "note", Item(f"Note {number} on C#", tags, "en", "", sketch, payload), time=NOW - number
-    )
 
 
 def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from pknd.network.channel.limits import Limits
-from tests.pknd.network.channel.party import Party
+from tests.support.party import Party
 
 PartyFactory = Callable[..., Any]
 

@@ -24,9 +24,9 @@ from pknd.network.channel.peer_link import LinkClosed, SourceBusy
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.tls import client_context, make_certificate, server_context
 from pknd.storage.store.contents.partials import Partials
-from tests.e2e.inside import until
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.pknd.network.channel.party import LOOPBACK, Party, Randomness, key_of
+from tests.support.inside import until
+from tests.support.party import LOOPBACK, Party, Randomness, key_of
 
 BLOCK = bytes(range(256)) * 4096
 CID = raw_cid(BLOCK)

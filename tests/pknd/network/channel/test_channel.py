@@ -18,7 +18,7 @@ from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.storage.config.settings import Listen
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.pknd.network.channel.party import LOOPBACK, Party, key_of
+from tests.support.party import LOOPBACK, Party, key_of
 
 Events = Callable[[str], list[dict[str, Any]]]
 

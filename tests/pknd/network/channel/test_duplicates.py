@@ -13,7 +13,7 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.link import VIOLATIONS
 from pknd.network.channel.registry import Verdict, judge
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.pknd.network.channel.party import Party
+from tests.support.party import Party
 
 SMALL, LARGE = DeviceId(bytes(32)), DeviceId(b"\1" * 32)
 

@@ -20,7 +20,7 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.pknd.network.channel.party import LOOPBACK, Party
+from tests.support.party import LOOPBACK, Party
 
 Events = Callable[[str], list[dict[str, Any]]]
 

@@ -16,7 +16,7 @@ from pknd.network.channel.budgets import ArrivalBudgets, Bucket, Meter, network_
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.mailbox import Mailbox
 from pknd.network.channel.tls import certificate_key, make_certificate, server_context
-from tests.pknd.network.channel.party import Randomness, key_of
+from tests.support.party import Randomness, key_of
 
 
 @pytest.mark.parametrize(

@@ -32,8 +32,8 @@ from pknd.storage.store.contents.blocks import bytes_used, get_block, is_complet
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.records.lookup import get
-from tests.e2e.inside import Inside, until
-from tests.pknd.network.channel.party import LOOPBACK, Party
+from tests.support.inside import Inside, until
+from tests.support.party import LOOPBACK, Party
 
 MB = 1024 * 1024
 SIZE = 12 * MB + 345

@@ -21,7 +21,7 @@ from pknd.library.items.verifier import Verifier
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
 
 MB = 1024 * 1024
 

@@ -12,7 +12,7 @@ from pknd.network.contents import withheld_texts
 from pknd.network.contents.withheld_texts import ROUNDS, WithheldTexts, gone_of
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.records.ingest import ingest
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 MINUTE, HOUR = 60.0, 3600.0
 

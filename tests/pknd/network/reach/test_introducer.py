@@ -18,8 +18,8 @@ from pkn_protocol.records.ids import did_key
 from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.reach.introducer import PAIR_BURST, PAIR_RATE
-from tests.e2e.inside import Inside, until
-from tests.pknd.network.channel.party import LOOPBACK, Party
+from tests.support.inside import Inside, until
+from tests.support.party import LOOPBACK, Party
 
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 HANDLE = b"h" * 16

@@ -13,7 +13,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.daemon import Daemon
 from pknd.storage.store.records.batch import Arrival, ingest_many
-from tests.e2e.inside import Inside, until
+from tests.support.inside import Inside, until
 
 RECORDS = 4000
 

@@ -22,7 +22,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs_of
 from pknd.storage.store.social.people import set_opinion
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def link_of(person: Person, device: Ed25519Key | None = None) -> Any:

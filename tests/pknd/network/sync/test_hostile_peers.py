@@ -18,8 +18,8 @@ from pkn_protocol.sync.wants import PairKey
 from pknd.daemon import Daemon
 from pknd.network.channel.link import Link
 from pknd.network.sync.store_reads import PassedOn
-from tests.e2e.inside import Inside, until
-from tests.pknd.network.channel.party import Party, key_of
+from tests.support.inside import Inside, until
+from tests.support.party import Party, key_of
 
 
 class Peer(Party):

@@ -8,7 +8,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pknd.network.sync.intake import Intake
 from pknd.storage.environment import Environment
-from tests.pknd.storage.store.people import Person
+from tests.support.people import Person
 
 
 @pytest.mark.parametrize("where", ["inside", "outside"])

@@ -6,7 +6,7 @@ from pkn_protocol.records.model import Comment
 from pknd.network.sync.intake import Intake
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 async def test_a_remark_that_was_taken_back_is_refused_and_answered_with_the_retraction(

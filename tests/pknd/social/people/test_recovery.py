@@ -25,7 +25,7 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.circles import epochs_of
 from pknd.storage.store.social.people import opinions, set_opinion, withdraw_opinion
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 # At the commit, and not before, this is a broken rule.
 _FULL = (

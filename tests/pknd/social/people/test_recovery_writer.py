@@ -22,7 +22,7 @@ from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 BUSY_DAY = 20
 """Records of the last day, after which a change waits for three minutes."""

@@ -10,8 +10,8 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.people import vouches
-from tests.e2e.inside import Inside
-from tests.pknd.storage.store.people import Person
+from tests.support.inside import Inside
+from tests.support.people import Person
 
 
 async def test_whom_one_does_not_trust_is_not_untrusted(tmp_path: Path) -> None:

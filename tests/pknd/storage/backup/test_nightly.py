@@ -15,7 +15,7 @@ from pknd.storage.backup.envelope import read_header
 from pknd.storage.backup.nightly import last_night
 from pknd.storage.backup.rotation import KEPT, add_backup
 from pknd.storage.home import Home
-from tests.e2e.inside import Inside, until_so
+from tests.support.inside import Inside, until_so
 
 DAY = 86_400_000
 

@@ -11,7 +11,7 @@ import pytest
 
 from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
 from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
-from tests.pknd.storage.store.people import NOW
+from tests.support.people import NOW
 
 OLD = {"pkn.db": "old", "pkn.db-wal": "old", "config.toml": "old", "keys/author.pub": "old"}
 NEW = {"pkn.db": "new", "keys/author.pub": "new", "blocks/aa/block": "new"}

@@ -19,8 +19,8 @@ from pknd.library.search.local import statistics_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.people import NOW, Person
 
 ANNA, BRUNO, CHIARA = Person("Anna"), Person("Bruno"), Person("Chiara")
 EPOCH = EpochKey(b"e" * 32)

@@ -32,7 +32,7 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 @pytest.fixture

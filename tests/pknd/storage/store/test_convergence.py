@@ -19,8 +19,8 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter, get, listed
 from pknd.storage.store.records.sums import PeriodRow, sums_at
 from pknd.storage.store.records.versions import set_near
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.people import NOW, Person
 
 PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
 NEAR = frozenset({PEOPLE[0].author, PEOPLE[1].author})

@@ -20,7 +20,7 @@ from pknd.storage.store.engine.database import was_closed_in_order
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.sums import PeriodRow, sums_at
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import Person
+from tests.support.people import Person
 
 REPOSITORY = Path(__file__).resolve().parents[4]
 # Publishes for ever, each time in a few concurrent writes, and prints an id once it is acknowledged.
@@ -32,7 +32,7 @@ from pkn_protocol.records.model import Payload
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_block
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 async def main():
     start, person = int(sys.argv[2]), Person("Anna")

@@ -17,7 +17,7 @@ from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 PAGE = 4096
 NOTES = 300

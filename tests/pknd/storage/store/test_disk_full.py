@@ -20,7 +20,8 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.homes import occupy
+from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.needs("root")
 VOLUME_BYTES = 4 * 1024 * 1024
@@ -44,17 +45,6 @@ async def small(volume: Path) -> AsyncIterator[Store]:
         yield store
     finally:
         await store.close()
-
-
-def occupy(volume: Path) -> Path:
-    """A file that takes all the room that is left."""
-    path = volume / "ballast"
-    with path.open("wb", buffering=0) as file:
-        try:
-            while True:
-                file.write(bytes(4096))
-        except OSError:
-            return path
 
 
 async def test_a_write_without_room_is_refused_and_later_ones_succeed(

@@ -20,7 +20,7 @@ from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 WORD = b"zanzibarine"
 

@@ -31,7 +31,7 @@ from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.sums import sums_at
 from pknd.storage.store.social.people import claimed_names, devices_of, set_opinion
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 HOUR = 3_600_000
 DAY = 24 * HOUR

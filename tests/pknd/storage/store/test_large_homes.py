@@ -10,7 +10,7 @@ from pknd.storage.store.contents.blocks import missing_payloads
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.lookup import Filter, current, listed, of_kind
 from pknd.storage.store.records.retention import total_bytes
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, anna: Person) -> None:

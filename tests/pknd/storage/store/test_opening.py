@@ -40,7 +40,8 @@ from pknd.storage.store.migrations.schema import SCHEMA_VERSION
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.homes import garbage
+from tests.support.people import NOW, Person
 
 
 async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:
@@ -94,10 +95,6 @@ async def test_a_home_left_empty_by_a_crash_is_begun_anew(tmp_path: Path) -> Non
     store = Store.open(tmp_path)
     await store.close()
     assert pragma(store.path, "auto_vacuum") == 2
-
-
-def garbage(path: Path) -> None:
-    path.write_bytes(b"not a database " * 1000)
 
 
 def overwritten_pages(path: Path) -> None:

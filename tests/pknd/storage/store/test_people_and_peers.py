@@ -14,7 +14,7 @@ from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 from pknd.storage.store.social import peers
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of, epochs_of
 from pknd.storage.store.social.people import claimed_names, holder_of_petname, set_opinion, vouches
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 
 def test_only_its_author_replaces_a_vouch_or_a_profile(

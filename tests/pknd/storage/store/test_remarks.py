@@ -20,8 +20,9 @@ from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.people import set_opinion
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.homes import undo_migration
+from tests.support.people import NOW, Person
 
 ANNA, BRUNO, CHIARA = PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
 NEAR = {ANNA.author, BRUNO.author}
@@ -166,17 +167,6 @@ def test_a_sealed_remark_that_was_taken_back_is_not_let_in(db: sqlite3.Connectio
     outer = ANNA.sealed(remark, epoch, 2)
     assert ingest(db, outer, now=NOW, inner=remark).status is Status.RETRACTED
     assert get(db, outer.id) is None and get(db, remark.id) is None
-
-
-def undo_migration(db: sqlite3.Connection) -> None:
-    """Make the next opening migrate the database once more."""
-    db.execute("DROP TABLE rating")
-    db.execute("DROP INDEX record_remark")
-    db.execute("DROP INDEX record_remark_shown")
-    db.execute("DROP INDEX record_item")
-    db.execute("CREATE INDEX record_item ON record(item) WHERE item IS NOT NULL")
-    db.execute("DELETE FROM _sqlite_migrations WHERE name = '0009_remarks'")
-    db.execute("PRAGMA user_version = 8")
 
 
 def test_a_home_of_an_earlier_program_learns_what_its_remarks_say(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, devices_of, vouches
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 LAPTOP, DESK, BRUNO, CHIARA = Person("Anna"), Person("Anna"), Person("Bruno"), Person("Chiara")
 DESK.device = Person("Desk").device

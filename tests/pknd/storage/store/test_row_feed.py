@@ -19,7 +19,7 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.row_feed import RowNews
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 HOUR = 3_600_000
 

@@ -25,8 +25,8 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.sums import PeriodRow, ids_of_row, sums_at
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.people import NOW, Person
 
 DAY = 86_400_000
 EPOCH = EpochKey(b"e" * 32)

@@ -13,7 +13,7 @@ from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 NOTES = 30
 HEADER, FRAME = 32, 24 + 4096

@@ -13,7 +13,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import did_key
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 
 async def stream(one: Inside, route: str, **body: object) -> dict[str, Any]:

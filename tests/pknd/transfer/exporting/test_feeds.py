@@ -7,7 +7,6 @@ from pathlib import Path
 
 import aiohttp
 import pytest
-from lxml import etree
 
 from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest, FeedChoice
 from pkn_protocol.control.items import PublishRequest
@@ -15,27 +14,12 @@ from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.formats.media.feed_facts import FeedFacts
-from pknd.formats.media.feed_reader import FeedReader
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, atom_text
-from tests.e2e.inside import Inside
-from tests.pknd.formats.capture.test_pictures import photo
+from tests.support.feeds import BASE, read
+from tests.support.inside import Inside
+from tests.support.photos import photo
 
-SCHEMA = etree.RelaxNG(etree.parse(str(Path(__file__).with_name("atom.rng"))))
 PUBLIC = FeedChoice()
-BASE = "https://ann.example/blog/"
-
-
-def read(text: bytes) -> FeedFacts:
-    """Read a valid feed as pkn reads those of others."""
-    SCHEMA.assertValid(etree.fromstring(text))
-    reader = FeedReader()
-    try:
-        found = reader.feed(text, f"{BASE}feed.xml", "application/atom+xml")
-    finally:
-        reader.close()
-    assert found is not None and found.is_feed
-    return found
 
 
 async def exported(daemon: Daemon, path: Path, choice: FeedChoice = PUBLIC) -> ExportedFeed:

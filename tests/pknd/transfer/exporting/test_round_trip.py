@@ -24,10 +24,10 @@ from pknd.network.contents.content import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Filter, listed, versions
 from pknd.transfer.exporting.file_names import NAME_BYTES
-from tests.e2e.inside import Inside, until_so
-from tests.pknd.formats.http_client.site import serving, told
-from tests.pknd.library.authoring.test_web_pages import PAGE, keep
-from tests.pknd.transfer.folders.test_following import write
+from tests.support.authoring import PAGE, keep
+from tests.support.folders import write
+from tests.support.inside import Inside, until_so
+from tests.support.site import serving, told
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
 NAMES = [

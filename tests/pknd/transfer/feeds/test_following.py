@@ -16,8 +16,6 @@ from pkn_protocol.control.feeds import (
     Download,
     DownloadRequest,
     Feed,
-    RefreshedFeeds,
-    RefreshFeedsRequest,
 )
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
@@ -25,12 +23,12 @@ from pkn_protocol.control.remarks import ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.e2e.inside import Inside, until_so
-from tests.e2e.test_upkeep import keep_up
-from tests.pknd.formats.http_client.site import Site, redirect, serving, told
-from tests.pknd.library.authoring.test_pages import friends, seen
-from tests.pknd.library.authoring.test_web_pages import finds
-from tests.pknd.transfer.feeds.texts import entry, rss
+from tests.support.authoring import finds, friends, seen
+from tests.support.feed_texts import entry, rss
+from tests.support.feeds import refreshed
+from tests.support.inside import Inside, until_so
+from tests.support.sharing import keep_up
+from tests.support.site import Site, redirect, serving, told
 
 DAY_MS = 24 * 3600 * 1000
 
@@ -48,12 +46,6 @@ def served(*entries: str, title: str = "Wind", mark: str = "1") -> bytes:
 async def entries_of(daemon: Daemon) -> dict[str, ItemSummary]:
     found = await daemon.items.listed(ListFilter(limit=200))
     return {one.title: one for one in found.items}
-
-
-async def refreshed(daemon: Daemon, *feeds: str) -> RefreshedFeeds:
-    *_, last = [step async for step in daemon.feeds.refresh(RefreshFeedsRequest(feeds))]
-    assert isinstance(last, RefreshedFeeds)
-    return last
 
 
 async def only_feed(daemon: Daemon) -> Feed:

@@ -14,10 +14,10 @@ from pkn_protocol.control.feeds import AddFeedRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.formats.media.feed_facts import FeedEntry, ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from tests.e2e.inside import Inside
-from tests.pknd.formats.http_client.site import serving, told
-from tests.pknd.transfer.feeds.test_following import refreshed
-from tests.pknd.transfer.feeds.texts import rss
+from tests.support.feed_texts import rss
+from tests.support.feeds import refreshed
+from tests.support.inside import Inside
+from tests.support.site import serving, told
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import pytest
 
 from pknd.formats.media.feed_facts import MOST_ENTRIES, Enclosure, FeedFacts, ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from tests.pknd.transfer.feeds.texts import ATOM, PODCAST, entry, json_feed, rss
+from tests.support.feed_texts import ATOM, PODCAST, entry, json_feed, rss
 
 ADDRESS = "http://wind.example/feed"
 

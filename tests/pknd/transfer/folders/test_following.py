@@ -19,22 +19,14 @@ from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import shown_by_waiting
 from pknd.transfer.importing.survey import Survey
-from tests.e2e.inside import Inside, until_so
+from tests.support.folders import KALE, write
+from tests.support.inside import Inside, until_so
 
 REST = 0.3
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
-KALE = "# Kale\n\nKale stands frost, and tastes better.\n"
 SECRET = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
 DIARY = "---\naudience: private\n---\n# Diary\n\n![](scan.png)\n"
 LEEK = "# Leek\n\nLeeks like sun and water, and they stand some frost in winter.\n"
-
-
-def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:
-    for name, content in files.items():
-        path = folder / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(content if isinstance(content, bytes) else content.encode())
-    return folder
 
 
 class Garden:

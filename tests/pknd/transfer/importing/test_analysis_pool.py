@@ -15,7 +15,7 @@ import pytest
 from pknd.library.authoring.analysis import Analysed, Wording, analyse_items
 from pknd.transfer.importing import analysis_pool
 from pknd.transfer.importing.analysis_pool import CHARS_FOR_PROCESS, AnalysisPool
-from tests.e2e.harness import Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 TEXTS = ("Swifts sleep on the wing, in C# too", "Die Vögel schlafen im Flug", "<p>雨燕 \ud800</p>", "", None)
 ITEMS = [

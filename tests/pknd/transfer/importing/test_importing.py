@@ -15,7 +15,7 @@ from pkn_protocol.text.sketch import agrees_with_text
 from pknd.social.trust.circles import TRUSTED
 from pknd.storage.store.records.lookup import Filter, Held, listed
 from pknd.transfer.importing.batches import BATCH
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 FILES = 2 * BATCH + 7
 

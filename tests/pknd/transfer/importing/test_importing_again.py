@@ -2,49 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
 import tarfile
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
 from pkn_protocol.control.items import EditRequest, PublishRequest
-from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files import capture_file
-from tests.e2e.inside import Inside
+from tests.support.folders import imported, items, write
+from tests.support.inside import Inside
 
 HOMES = Path(__file__).parents[3] / "e2e" / "homes"
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
-
-
-async def imported(one: Inside, *paths: Path, **request: object) -> dict[str, Any]:
-    def run() -> dict[str, Any]:
-        client = ControlClient(one.folder, start_hint="")
-        body = {"paths": [str(path) for path in paths], **request}
-        *_, last = client.stream("POST", "/v1/import", body=body)
-        return dict(last["summary"])
-
-    return await asyncio.to_thread(run)
-
-
-async def items(one: Inside) -> dict[str, list[ItemSummary]]:
-    found: dict[str, list[ItemSummary]] = {}
-    for item in (await one.daemon.items.listed(ListFilter(limit=200))).items:
-        found.setdefault(item.title, []).append(item)
-    return found
-
-
-def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:
-    for name, content in files.items():
-        path = folder / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(content if isinstance(content, bytes) else content.encode())
-    return folder
 
 
 async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from pkn_cli.client import ControlClient
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.storage.store.sources.imports import KEPT, begin_import, last_import, note_imported
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 
 async def imported(one: Inside, *paths: Path) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from pkn_cli.client import ControlClient
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 
 async def run_import(home: Path, *paths: Path, dry_run: bool = False) -> dict[str, Any]:

@@ -12,9 +12,9 @@ from PIL import Image
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
 from pknd.storage.store.social.recovery import begin_recovery
-from tests.e2e.inside import Inside
-from tests.pknd.formats.capture.test_pictures import MAKER, photo
-from tests.pknd.transfer.importing.test_importing_again import imported, items, write
+from tests.support.folders import imported, items, write
+from tests.support.inside import Inside
+from tests.support.photos import MAKER, photo
 
 SMALL, LARGE = photo("JPEG"), photo("JPEG", size=(2400, 1600))
 FILES = {"small.jpg": SMALL, "large.jpg": LARGE, "large.avif": photo("AVIF")}

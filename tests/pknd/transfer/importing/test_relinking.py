@@ -23,7 +23,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import SourceFile
 from pknd.transfer.importing.relinking import parts
 from pknd.transfer.importing.survey import Survey, Surveyed
-from tests.e2e.inside import Inside
+from tests.support.inside import Inside
 
 MB = 1024 * 1024
 

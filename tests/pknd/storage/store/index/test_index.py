@@ -25,8 +25,8 @@ from pknd.storage.store.index.postings import classes_of, documents_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
-from tests.pknd.storage.store.empty import new_database
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.empty_store import new_database
+from tests.support.people import NOW, Person
 
 ANNA = Person("Anna")
 STEMS = tuple(range(100, 140))

@@ -20,7 +20,7 @@ from pknd.storage.store.index.index import add_terms
 from pknd.storage.store.index.postings import IndexedTerms, name_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.ingest import ingest
-from tests.pknd.storage.store.people import NOW, Person
+from tests.support.people import NOW, Person
 
 MENTIONS = 300
 FILLER = [

@@ -15,7 +15,7 @@ from pkn_protocol.search.query import parse_query
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import NewDocument, add_documents, remove_document
 from pknd.storage.store.index.vocabulary import stems_beginning_with
-from tests.pknd.storage.store.people import Person
+from tests.support.people import Person
 
 ANNA = Person("anna")
 

@@ -11,8 +11,9 @@ from pknd.network.devices.joining import DeviceJoin, device_invitation
 from pknd.storage.home import open_home
 from pknd.storage.store.social import people
 from pknd.storage.store.social.own_settings import setting_blocks
-from tests.e2e.inside import Inside, until
-from tests.e2e.test_not_for_others import dial, titles
+from tests.support.inside import Inside, until
+from tests.support.links import dial
+from tests.support.titles import titles
 
 
 def another_machine(first: Inside, name: str = "laptop") -> Inside:

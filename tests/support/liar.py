@@ -13,7 +13,7 @@ from pkn_protocol.sync.wants import PairKey
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.network.channel.link import Link
-from tests.pknd.network.channel.party import Party, key_of
+from tests.support.party import Party, key_of
 
 
 class Liar:

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.e2e.harness import Node
+from tests.support.harness import Node
 
 
 def ip(*words: str) -> None:

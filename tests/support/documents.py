@@ -8,7 +8,7 @@ import zipfile
 from collections.abc import Callable, Mapping
 from email.message import EmailMessage
 
-from tests.pknd.formats.media.files import pdf
+from tests.support.media_files import pdf
 
 DATED = 1_709_596_800_000
 _NAMES = 'xmlns="urn:main" xmlns:r="urn:other"'

@@ -1,4 +1,4 @@
-"""A friend who introduces with false addresses. It runs only inside a namespace of `tests.e2e.internet`.
+"""A friend who introduces with false addresses. It runs only inside a namespace of `tests.support.internet`.
 
 Arguments: the device (hexadecimal) and author (did:key) that it claims to introduce, and the false hosts.
 """
@@ -11,8 +11,8 @@ import sys
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import DeviceId, parse_did_key
 from pknd.storage.config.settings import DEFAULT_PORT, Listen
-from tests.e2e.inside import until
-from tests.pknd.network.channel.party import Party
+from tests.support.inside import until
+from tests.support.party import Party
 
 NAME = "liar"
 FALSE_PORT = 9999

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pkn_cli.client import path_of
-from tests.e2e.harness import Node, wait_for
+from tests.support.harness import Node, wait_for
 
 _ROUTER = """
 flush ruleset

@@ -18,7 +18,7 @@ from pkn_cli.client import ControlClient, path_of
 from pkn_cli.failures import Failure
 from pkn_protocol.records.ids import parse_did_key
 from pknd.social.people.recovery_writer import is_written
-from tests.e2e.forking import ForkedProcess, Forks
+from tests.support.forking import ForkedProcess, Forks
 
 PKN = Path(sys.executable).with_name("pkn")
 START_SECONDS = 60.0

@@ -1,0 +1,73 @@
+"""Steps and checks for pages and bookmarks that friends share."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.items import ItemDetail, Published, PublishRequest
+from pkn_protocol.control.query import Hit, QueryRequest
+from pkn_protocol.records.ids import did_key
+from pknd.base.errors import DomainError
+from pknd.daemon import Daemon
+from tests.support.inside import Inside, until_so
+
+TEXT = "# Rye\n\nFeed it daily.\n\nKeep it warm.\n\nBake at 230 degrees.\n"
+FILLER = "".join(
+    f"<p>On day {day} the water rises twice, and falls twice in the harbour.</p>" for day in range(12)
+)
+PAGE = f"""<!doctype html><title>Tides &amp; moons</title><script>tracker()</script>
+<nav><a href="/shop">Merchandise</a></nav>
+<article><h1>Tides &amp; moons</h1>{FILLER}<p>A syzygy brings the highest flood to the café.</p></article>
+<footer>Imprint</footer>""".encode()
+
+
+@asynccontextmanager
+async def friends(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon]]:
+    """Ann and Ben, who trust each other and are connected."""
+    async with Inside("Ann", folder).running() as ann, Inside("Ben", folder).running() as ben:
+        for one, other, name in ((ann, ben, "Ben"), (ben, ann, "Ann")):
+            await one.people.trust(did_key(other.people.view.me), petname=name)
+        await ben.network.dial("127.0.0.1", ann.network.port)
+        yield ann, ben
+
+
+async def seen(daemon: Daemon, ref: str) -> ItemDetail:
+    return await daemon.items.show(ref, fetch=True, timeout_s=5)
+
+
+async def reaches(daemon: Daemon, written: Published) -> None:
+    """Wait until somebody has a version."""
+
+    async def is_here() -> bool:
+        try:
+            return (await seen(daemon, written.id)).text is not None
+        except DomainError:
+            return False
+
+    await until_so("the version", is_here, True)
+
+
+async def refused(act: Awaitable[object], code: str) -> str:
+    with pytest.raises(DomainError) as raised:
+        await act
+    assert raised.value.code == code
+    return str(raised.value)
+
+
+async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
+    return [update async for update in daemon.queries.query(QueryRequest(query=words))][-1].result.hits
+
+
+async def finds(daemon: Daemon, words: str, *titles: str) -> None:
+    async def found() -> list[str]:
+        return sorted(hit.title for hit in await hits(daemon, words))
+
+    await until_so(f"the results for {words}", found, sorted(titles))
+
+
+async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
+    return await daemon.items.publish(PublishRequest(url=url, audience=audience, text=note, fetch=True))

@@ -1,0 +1,39 @@
+"""Writing folders of notes and importing them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from pkn_cli.client import ControlClient
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from tests.support.inside import Inside
+
+KALE = "# Kale\n\nKale stands frost, and tastes better.\n"
+
+
+def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:
+    for name, content in files.items():
+        path = folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
+    return folder
+
+
+async def imported(one: Inside, *paths: Path, **request: object) -> dict[str, Any]:
+    def run() -> dict[str, Any]:
+        client = ControlClient(one.folder, start_hint="")
+        body = {"paths": [str(path) for path in paths], **request}
+        *_, last = client.stream("POST", "/v1/import", body=body)
+        return dict(last["summary"])
+
+    return await asyncio.to_thread(run)
+
+
+async def items(one: Inside) -> dict[str, list[ItemSummary]]:
+    found: dict[str, list[ItemSummary]] = {}
+    for item in (await one.daemon.items.listed(ListFilter(limit=200))).items:
+        found.setdefault(item.title, []).append(item)
+    return found

@@ -1,0 +1,68 @@
+"""Homes in a past or awkward state: restored, written by a release, or on a full disk."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+import tarfile
+from pathlib import Path
+
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import Home
+from tests.support.harness import Node
+from tests.support.inside import Inside
+
+HOMES = Path(__file__).parents[1] / "e2e" / "homes"
+
+
+async def back_up(person: Inside) -> None:
+    await asyncio.to_thread(
+        make_backup,
+        Home(person.folder),
+        person.folder.with_suffix(".backup"),
+        with_files=True,
+        now=person.now(),
+        random_bytes=os.urandom,
+        progress=lambda *_: None,
+    )
+
+
+def go_back(person: Inside) -> None:
+    file = person.folder.with_suffix(".backup")
+    restore(Home(person.folder), file, secret="", replace=True, now=person.now(), progress=lambda *_: None)
+
+
+def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
+    with tarfile.open(HOMES / f"schema-{schema}.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    for name in ("anna", "bruno"):
+        (tmp_path / name).chmod(0o700)
+    return Node("Anna", tmp_path), Node("Bruno", tmp_path)
+
+
+def occupy(volume: Path) -> Path:
+    """A file that takes all the room that is left."""
+    path = volume / "ballast"
+    with path.open("wb", buffering=0) as file:
+        try:
+            while True:
+                file.write(bytes(4096))
+        except OSError:
+            return path
+
+
+def undo_migration(db: sqlite3.Connection) -> None:
+    """Make the next opening migrate the database once more."""
+    db.execute("DROP TABLE rating")
+    db.execute("DROP INDEX record_remark")
+    db.execute("DROP INDEX record_remark_shown")
+    db.execute("DROP INDEX record_item")
+    db.execute("CREATE INDEX record_item ON record(item) WHERE item IS NOT NULL")
+    db.execute("DELETE FROM _sqlite_migrations WHERE name = '0009_remarks'")
+    db.execute("PRAGMA user_version = 8")
+
+
+def garbage(path: Path) -> None:
+    path.write_bytes(b"not a database " * 1000)

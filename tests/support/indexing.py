@@ -1,0 +1,46 @@
+"""Texts for tests of the search index."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping
+
+from bench.payloads import text_payload
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.sketch import make_sketch
+from pknd.library.search.texts import TextOf
+from pknd.storage.store.records.lookup import Held
+from tests.support.people import NOW, Person
+
+WORDS = (
+    "C#",
+    "C++",
+    "wi-fi",
+    "1,000",
+    "frost",
+    "walking",
+    "Ärger",
+    "機械学習",
+    "naïve",
+    "f",
+    "net",
+    "résumé",
+)
+
+
+def texts(held: Mapping[Cid, str]) -> TextOf:
+    def text_of(_db: sqlite3.Connection, one: Held) -> str | None:
+        return held.get(one.record.id)
+
+    return text_of
+
+
+def written(person: Person, number: int, text: str, kind: str, tags: tuple[str, ...] = ()) -> Record:
+    sketch = make_sketch(analyse(f"Note {number} on C#\n{text}", "en"))
+    payload = text_payload(text)
+    payload = type(payload)(kind, payload.size, payload.cid)
+    return person.record(
+        "note", Item(f"Note {number} on C#", tags, "en", "", sketch, payload), time=NOW - number
+    )

@@ -1,0 +1,52 @@
+"""Large files, and the progress of their downloads."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from pathlib import Path
+
+from pkn_cli.client import ControlClient, JsonObject
+from tests.support.harness import Node, trust_each_other, wait_for
+
+MB = 1024 * 1024
+PIECE = 4 * MB
+
+
+def large_file(folder: Path, megabytes: int) -> Path:
+    path = folder / "large.bin"
+    with path.open("wb") as file:
+        for number in range(megabytes * MB // PIECE):
+            file.write(hashlib.shake_128(number.to_bytes(4, "big")).digest(PIECE))
+    return path
+
+
+def digest_of(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def progress(node: Node, item: str) -> Iterator[JsonObject]:
+    client = ControlClient(node.home, start_hint="")
+    yield from client.stream("POST", f"/v1/items/{item}/fetch", [("timeout_ms", "600000")])
+
+
+def until_some_came(node: Node, item: str, least: int) -> None:
+    for event in progress(node, item):
+        done = (event.get("progress") or {}).get("done", 0)
+        if done >= least:
+            return
+        assert event["event"] == "progress", "it was over before it could be interrupted"
+
+
+def on_disk(node: Node) -> int:
+    """Bytes of blocks, whole or begun."""
+    return sum(path.stat().st_size for path in (node.home / "blocks").rglob("*") if path.is_file())
+
+
+def published(ann: Node, ben: Node, path: Path, audience: str) -> str:
+    ben.connect(ann)
+    trust_each_other(ann, ben)
+    ann.pkn("publish", str(path), "--to", audience)
+    wait_for("the item", lambda: bool(ben.pkn("list")["items"]))
+    return str(ben.pkn("list")["items"][0]["id"])

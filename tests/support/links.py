@@ -1,0 +1,80 @@
+"""Connections between in-process daemons, and a tap that records their traffic."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pknd.daemon import Daemon
+from pknd.network.channel.frames import FrameSocket
+from pknd.network.channel.link import Link
+from pknd.storage.store.records.lookup import get
+from tests.support.inside import Inside, until
+from tests.support.liar import Liar
+
+
+@asynccontextmanager
+async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Link]:
+    """The liar's end of a connection to a daemon."""
+    await liar.party.start()
+    try:
+        yield await liar.party.network.dial("127.0.0.1", daemon.network.port)
+    finally:
+        await liar.party.network.stop()
+
+
+async def taken(one: Inside, record: Record) -> None:
+    await until("a record", lambda: one.env.store.read_now(lambda db: get(db, record.id) is not None))
+
+
+@dataclass
+class Tap:
+    """Everything that comes to a daemon over its connections: frames after the handshake, and blocks."""
+
+    frames: list[bytes] = field(default_factory=list)
+    blocks: list[bytes] = field(default_factory=list)
+
+    def listen(self, daemon: Daemon) -> None:
+        network: Any = daemon.network
+        make_link, fetch = network._link, network._fetch
+
+        def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Link:
+            socket: Any = frames
+            receive = socket.receive
+
+            async def tapped() -> bytes:
+                frame: bytes = await receive()
+                self.frames.append(frame)
+                return frame
+
+            socket.receive = tapped
+            link: Link = make_link(frames, *given, **more)
+            return link
+
+        async def tapped_fetch(link: Link, cid: Cid, most_bytes: int) -> bytes | None:
+            block: bytes | None = await fetch(link, cid, most_bytes)
+            self.blocks.append(block or b"")
+            return block
+
+        network._link, network._fetch = tapped_link, tapped_fetch
+
+    def came(self, words: bytes) -> bool:
+        return any(words in part for part in (*self.frames, *self.blocks))
+
+
+def on_disk(person: Inside, words: bytes) -> bool:
+    return any(words in path.read_bytes() for path in person.folder.rglob("*") if path.is_file())
+
+
+async def dial(one: Daemon, other: Daemon) -> Link:
+    return await one.network.dial("127.0.0.1", other.network.port)
+
+
+async def in_step(daemon: Daemon, *, peers: int) -> None:
+    await until("all peers", lambda: len(daemon.sync.peers()) == peers)
+    for peer in daemon.sync.peers().values():
+        await peer.in_step.wait()

@@ -1,0 +1,55 @@
+"""An HTTP client for the page, with fixtures that start its daemon."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from pkn_protocol.control.items import PublishRequest
+from tests.support.inside import Inside
+
+KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
+
+
+class Browser:
+    """A browser that was let in; forms are sent with the token that the page has."""
+
+    def __init__(self, session: aiohttp.ClientSession, address: str) -> None:
+        self.session = session
+        self.address = address
+
+    async def get(self, path: str, **headers: str) -> tuple[int, str]:
+        async with self.session.get(self.address + path, headers=headers) as answer:
+            return answer.status, await answer.text()
+
+    async def send(self, path: str, /, **fields: str) -> tuple[int, str]:
+        _, page = await self.get("/write")
+        found = re.search(r'name="token" value="([^"]+)"', page)
+        assert found is not None
+        async with self.session.post(self.address + path, data={"token": found[1], **fields}) as answer:
+            return answer.status, await answer.text()
+
+
+@pytest.fixture
+async def anna(tmp_path: Path) -> AsyncIterator[Inside]:
+    person = Inside("Anna", tmp_path)
+    async with person.running():
+        yield person
+
+
+@pytest.fixture
+async def browser(anna: Inside) -> AsyncIterator[Browser]:
+    invitation = await anna.daemon.browser.open()
+    address = invitation.partition("/enter/")[0]
+    async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
+        async with session.get(invitation) as answer:
+            assert answer.status == 200
+        yield Browser(session, address)
+
+
+async def published(anna: Inside, text: str, audience: str | None = None) -> str:
+    return (await anna.daemon.items.publish(PublishRequest(text=text, audience=audience))).item

@@ -1,0 +1,77 @@
+"""Steps and checks for items that in-process daemons share."""
+
+from __future__ import annotations
+
+import os
+
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.model import Comment
+from pknd.daemon import Daemon
+from pknd.loops import Upkeep
+from pknd.social.people.recovery_writer import is_written
+from pknd.storage.home import open_home
+from pknd.storage.keys.secrets import recover_keys
+from pknd.storage.store.records.lookup import of_kind
+from pknd.storage.store.social.circles import epochs
+from pknd.storage.store.social.recovery import current_recovery_records
+from tests.support.inside import Inside, until, until_so
+from tests.support.titles import titles
+
+DAY = 24 * 3_600_000
+
+
+def key(daemon: Daemon) -> str:
+    return did_key(daemon.people.view.me)
+
+
+def comments(person: Inside) -> set[str]:
+    held = person.env.store.read_now(lambda db: list(of_kind(db, "comment")))
+    return {one.record.body.text for one in held if isinstance(one.record.body, Comment)}
+
+
+async def note(person: Inside, title: str, audience: str = "trusted") -> str:
+    return (
+        await person.daemon.items.publish(PublishRequest(text=f"# {title}\n\ntext", audience=audience))
+    ).id
+
+
+async def until_titles(expected: set[str], *people: Inside) -> None:
+    for person in people:
+
+        async def held(person: Inside = person) -> set[str]:
+            return titles(person)
+
+        await until_so(f"{expected} at {person.name}'s", held, expected)
+
+
+async def until_state_is_kept(person: Inside, friend: Inside) -> None:
+    me = person.env.keys.author
+
+    def last(holder: Inside) -> object:
+        return holder.env.store.read_now(lambda db: current_recovery_records(db, me))
+
+    await until("the own state", lambda: person.env.store.read_now(lambda db: is_written(db, me)))
+    await until("the friend to keep it", lambda: last(person) == last(friend))
+
+
+def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
+    assert lost.env.keys.author_key is not None
+    seed = lost.env.keys.author_key.seed
+    recover_keys(open_home(new.folder).keys, seed, random_bytes=os.urandom, in_use=new_key, new_key=new_key)
+
+
+def keys_at(person: Inside) -> set[bytes]:
+    return {one.key.tag for one in person.env.store.read_now(epochs)}
+
+
+def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]:
+    return person.env.store.read_now(lambda db: set(db.execute(query, values)))
+
+
+async def keep_up(person: Inside, days: int) -> None:
+    person.offset, daemon = days * DAY, person.daemon
+    await daemon.people.refresh()
+    await Upkeep(
+        person.env, daemon.people, daemon.recovery, daemon.retention, daemon.dialer, daemon.candidates
+    ).once()
