@@ -10,11 +10,10 @@ from __future__ import annotations
 import html
 import json
 import re
-import sys
 from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
-from typing import Any, BinaryIO
+from typing import Any
 
 from latex2mathml.converter import convert
 from markdown_it import MarkdownIt
@@ -34,10 +33,11 @@ from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
+from pknd.base.worker import Pipes
 from pknd.formats.capture.links import with_plain_destinations
 from pknd.formats.capture.marks import plain_inline
 from pknd.formats.html.anchors import anchor
-from pknd.formats.html.renderer import HEAD, as_written
+from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
 
 _MOST_CODE_CHARS = 100_000
@@ -71,18 +71,14 @@ def markdown_html(text: str, title: str = "") -> str:
     return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}))
 
 
-def serve(requests: BinaryIO, replies: BinaryIO) -> None:
-    """Render until there is nothing more."""
-    while len(head := requests.read(HEAD.size)) == HEAD.size:
-        text, title = json.loads(requests.read(*HEAD.unpack(head)))
-        try:
-            answer = markdown_html(text, title)
-        except Exception:
-            # A text that a library stumbles over is still a text.
-            answer = as_written(text)
-        data = answer.encode("utf-8", "replace")
-        replies.write(HEAD.pack(len(data)) + data)
-        replies.flush()
+def _answer(request: bytes) -> bytes:
+    text, title = json.loads(request)
+    try:
+        answer = markdown_html(text, title)
+    except Exception:
+        # A text that a library stumbles over is still a text.
+        answer = as_written(text)
+    return answer.encode("utf-8", "replace")
 
 
 def _coloured(code: str, language: str | None) -> str:
@@ -295,4 +291,4 @@ _MARKDOWN = _markdown()
 
 
 if __name__ == "__main__":
-    serve(sys.stdin.buffer, sys.stdout.buffer)
+    Pipes.to_daemon().serve(_answer)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 from pknd.formats.capture.changes import reader_of
 from pknd.formats.capture.encodings import decode_page
 from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
@@ -14,9 +12,7 @@ class FeedReader:
     """Both readings block for up to 25 seconds, so they are for a thread."""
 
     def __init__(self) -> None:
-        self._reader = MediaReader(
-            command=(sys.executable, "-P", "-m", "pknd.formats.media.process", "feeds")
-        )
+        self._reader = MediaReader("feeds")
 
     def feed(
         self, data: bytes, address: str, media_type: str, charset: str | None = None

@@ -6,9 +6,8 @@ Such files come from others, and the libraries that read them have had faults th
 they run here, with no more than the bytes of one file. Once it has begun, the process can open no file and no
 socket: its limit of open files is zero. It has at most 512 MiB and 20 seconds a file, and no environment.
 
-A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon asks (`A`, JSON) for
-`facts` or a `small` picture. The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and
-gets them (`B`), until it is done (`D`). It reports failures for the log (`F`).
+The daemon asks in JSON for `facts` or a `small` picture (`pknd.base.worker`). The process asks for parts of
+the file (`R`: place, 8 bytes, and length, 4) and gets them (`B`). It reports failures for the log (`F`).
 """
 
 from __future__ import annotations
@@ -20,12 +19,12 @@ import signal
 import struct
 import sys
 from collections.abc import Callable
-from typing import IO, Any, BinaryIO
+from typing import Any, BinaryIO
 
+from pknd.base.worker import Pipes
 from pknd.formats.media.preloading import import_eagerly, preload
 
-ASK, READ, BYTES, DONE, FAILED = b"A", b"R", b"B", b"D", b"F"
-HEAD = struct.Struct(">cI")
+READ, BYTES, FAILED = b"R", b"B", b"F"
 PART = struct.Struct(">QI")
 MEMORY_BYTES = 512 * 1024 * 1024
 SECONDS = 20
@@ -33,33 +32,11 @@ MOST_READ_BYTES = 1024 * 1024
 _BUFFER_BYTES = 64 * 1024
 
 
-def receive(source: BinaryIO) -> tuple[bytes, bytes]:
-    """Read a message: its letter and its bytes.
-
-    Raises:
-        EOFError: the other side is gone.
-    """
-    head = source.read(HEAD.size)
-    if len(head) < HEAD.size:
-        raise EOFError
-    letter, length = HEAD.unpack(head)
-    data = source.read(length)
-    if len(data) < length:
-        raise EOFError
-    return letter, data
-
-
-def send(target: IO[bytes], letter: bytes, data: bytes) -> None:
-    target.write(HEAD.pack(letter, len(data)) + data)
-    target.flush()
-
-
 class _Far(io.RawIOBase):
     """A file that the daemon reads for this process."""
 
-    def __init__(self, requests: BinaryIO, replies: BinaryIO, size: int) -> None:
-        self._requests = requests
-        self._replies = replies
+    def __init__(self, pipes: Pipes, size: int) -> None:
+        self._pipes = pipes
         self._size = size
         self._at = 0
 
@@ -80,34 +57,36 @@ class _Far(io.RawIOBase):
         count = min(len(buffer), self._size - self._at, MOST_READ_BYTES)
         if count <= 0:
             return 0
-        send(self._replies, READ, PART.pack(self._at, count))
-        _, data = receive(self._requests)
+        self._pipes.send(READ, PART.pack(self._at, count))
+        _, data = self._pipes.receive()
         buffer[: len(data)] = data
         self._at += len(data)
         return len(data)
 
 
-def serve(requests: BinaryIO, replies: BinaryIO, formats: str = "media") -> None:
+def serve(pipes: Pipes, formats: str = "media") -> None:
     """Answer until there is nothing more."""
     import_eagerly()
     answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
-    preload(lambda name: send(replies, FAILED, f"late import of {name}".encode()))
+    preload(lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
     _confine()
-    while True:
-        _, data = receive(requests)
+
+    def answer(data: bytes) -> bytes:
         asked = json.loads(data)
         # The default action of the alarm ends the process, whatever it does.
         signal.alarm(SECONDS)
-        file = io.BufferedReader(_Far(requests, replies, asked["size"]), _BUFFER_BYTES)
+        file = io.BufferedReader(_Far(pipes, asked["size"]), _BUFFER_BYTES)
         try:
-            answer = answered[asked["do"]](file, asked)
+            return answered[asked["do"]](file, asked)
         # The libraries raise whatever a damaged file makes them raise.
         except Exception as error:
             # Not its message, which may quote a private file.
-            send(replies, FAILED, type(error).__name__.encode())
-            answer = b""
-        signal.alarm(0)
-        send(replies, DONE, answer)
+            pipes.send(FAILED, type(error).__name__.encode())
+            return b""
+        finally:
+            signal.alarm(0)
+
+    pipes.serve(answer)
 
 
 _Answers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
@@ -156,7 +135,4 @@ def _confine() -> None:
 
 
 if __name__ == "__main__":
-    try:
-        serve(sys.stdin.buffer, sys.stdout.buffer, *sys.argv[1:])
-    except (EOFError, BrokenPipeError):
-        sys.exit(0)
+    serve(Pipes.to_daemon(), *sys.argv[1:])

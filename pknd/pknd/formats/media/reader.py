@@ -2,30 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
+import itertools
 import json
-import subprocess
-import sys
-import threading
-from collections.abc import Callable, Sequence
-from typing import IO
+from collections.abc import Callable
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
+from pknd.base.worker import Pipes, Worker, WorkerFailed
 from pknd.formats.media.facts import Facts, Problem, unpacked
-from pknd.formats.media.process import (
-    ASK,
-    BYTES,
-    DONE,
-    FAILED,
-    HEAD,
-    MOST_READ_BYTES,
-    PART,
-    READ,
-    SECONDS,
-    send,
-)
+from pknd.formats.media.process import BYTES, FAILED, MOST_READ_BYTES, PART, READ, SECONDS
 
 Read = Callable[[int, int], bytes]
 """Reads so many bytes from a place on, fewer at the end."""
@@ -33,7 +19,6 @@ IDLE_SECONDS = 30
 """An import asks again within this; a process that waits costs 60 MB."""
 _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
-_MOST_ANSWER_BYTES = 32 * 1024 * 1024
 _MOST_FAILURES = 5
 """Lines in the log for one file."""
 _KINDS = ("image/", "audio/", "video/")
@@ -51,25 +36,15 @@ class MediaReader:
     It is ended when nothing was asked for half a minute. Several threads may ask; they wait for each other.
     """
 
-    def __init__(
-        self,
-        *,
-        seconds: float = SECONDS + _GRACE_SECONDS,
-        idle_seconds: float = IDLE_SECONDS,
-        command: Sequence[str] = (sys.executable, "-P", "-m", "pknd.formats.media.process"),
-    ) -> None:
-        self._seconds = seconds
-        self._idle_seconds = idle_seconds
-        self._rest: threading.Timer | None = None
-        self._command = command
-        self._lock = threading.Lock()
-        self._process: subprocess.Popen[bytes] | None = None
-        self._closed = threading.Event()
+    def __init__(self, formats: str = "media") -> None:
+        self._worker = Worker(
+            "pknd.formats.media.process", formats, seconds=SECONDS + _GRACE_SECONDS, idle_seconds=IDLE_SECONDS
+        )
 
     @property
     def process(self) -> int | None:
         """The number of the process."""
-        return None if self._process is None else self._process.pid
+        return self._worker.pid
 
     def facts(self, media_type: str, read: Read, size: int, *, text: bool = True) -> Facts | None:
         """Read what a file says of itself; None where it cannot be read. Blocking, for a thread. `text`: also
@@ -93,139 +68,27 @@ class MediaReader:
 
     def close(self) -> None:
         """End the process; who waits for it gets nothing."""
-        self._closed.set()
-        if (process := self._process) is not None:
-            process.kill()
-        with self._lock:
-            if self._rest is not None:
-                self._rest.cancel()
-            self._end()
+        self._worker.close()
 
     def ask(self, request: dict[str, object], read: Read, size: int) -> bytes | None:
         """Let the process do what a request says with a file; None or nothing where it cannot. Blocking."""
-        with self._lock:
-            if self._rest is not None:
-                self._rest.cancel()
-            try:
-                return self._answer(request, read, size)
-            finally:
-                if self._process is not None:
-                    self._rest = _timer(self._idle_seconds, self._end_idle)
+        media_type, failures = str(request.get("type")), itertools.count()
 
-    def _end_idle(self) -> None:
-        timer = threading.current_thread()
-        with self._lock:
-            # Another file may have come while this one waited.
-            if self._rest is timer:
-                self._end()
-
-    def _answer(self, request: dict[str, object], read: Read, size: int) -> bytes | None:
-        for _ in range(2):
-            began = self._process is None
-            process = self._started()
-            if process is None:
-                return None
-            watch = _timer(self._seconds, process.kill)
-            try:
-                return _exchange(process, request, read, size)
-            except _Ended as error:
-                self._end()
-                # One that ended before it was asked is followed by another.
-                if began or error.has_read:
-                    log.event("media.not_read", LogLevel.INFO, type=str(request.get("type")), size=size)
-                    return None
-            except BaseException:
-                # The file cannot be read on: the process waits for a part of it.
-                self._end()
-                raise
-            finally:
-                watch.cancel()
-        return None
-
-    def _started(self) -> subprocess.Popen[bytes] | None:
-        if self._closed.is_set():
-            return None
-        if self._process is None:
-            try:
-                self._process = subprocess.Popen(
-                    self._command,
-                    stdin=subprocess.PIPE,
-                    stdout=subprocess.PIPE,
-                    stderr=subprocess.DEVNULL,
-                    cwd="/",
-                    env={},
-                    # An interrupt from the terminal is for the daemon, which ends this one in its turn.
-                    start_new_session=True,
-                )
-            except OSError as error:
-                log.failure("media.no_process", error)
-            if self._closed.is_set() and self._process is not None:
-                # It was closed meanwhile, and whoever did that waits.
-                self._process.kill()
-        return self._process
-
-    def _end(self) -> None:
-        process, self._process = self._process, None
-        if process is None:
-            return
-        process.kill()
-        for pipe in (process.stdin, process.stdout):
-            if pipe is not None:
-                with contextlib.suppress(OSError):
-                    pipe.close()
-        process.wait()
-
-
-def _timer(seconds: float, act: Callable[[], None]) -> threading.Timer:
-    timer = threading.Timer(seconds, act)
-    timer.daemon = True
-    timer.start()
-    return timer
-
-
-class _Ended(Exception):
-    """The process has died; `has_read`: over this file."""
-
-    def __init__(self, *, has_read: bool) -> None:
-        super().__init__("the process has ended")
-        self.has_read = has_read
-
-
-def _exchange(process: subprocess.Popen[bytes], request: dict[str, object], read: Read, size: int) -> bytes:
-    """Ask, and give the process the parts of the file that it wants."""
-    has_read, failures = False, 0
-    if process.stdin is None or process.stdout is None:
-        raise _Ended(has_read=True)
-    try:
-        send(process.stdin, ASK, json.dumps(request).encode())
-        while True:
-            letter, data = _received(process.stdout)
-            if letter == DONE:
-                return data
+        def on_message(pipes: Pipes, letter: bytes, data: bytes) -> None:
             if letter == FAILED:
-                if (failures := failures + 1) <= _MOST_FAILURES:
+                if next(failures) < _MOST_FAILURES:
                     why = data[:100].decode("ascii", "replace")
-                    log.event("media.failed", LogLevel.INFO, type=str(request.get("type")), why=why)
-                continue
+                    log.event("media.failed", LogLevel.INFO, type=media_type, why=why)
+                return
             if letter != READ or len(data) != PART.size:
-                raise _Ended(has_read=True)
-            has_read = True
+                raise WorkerFailed("the message is of an unknown kind")
             at, count = PART.unpack(data)
             if count > MOST_READ_BYTES or at + count > size:
-                raise _Ended(has_read=True)
-            send(process.stdin, BYTES, read(at, count))
-    except OSError as error:
-        raise _Ended(has_read=has_read) from error
+                raise WorkerFailed("the process asked for too much")
+            pipes.send(BYTES, read(at, count))
 
-
-def _received(source: IO[bytes]) -> tuple[bytes, bytes]:
-    head = source.read(HEAD.size)
-    if len(head) < HEAD.size:
-        raise BrokenPipeError
-    letter, length = HEAD.unpack(head)
-    if length > _MOST_ANSWER_BYTES:
-        raise _Ended(has_read=True)
-    data = source.read(length)
-    if len(data) < length:
-        raise BrokenPipeError
-    return letter, data
+        try:
+            return self._worker.ask(json.dumps(request).encode(), on_message)
+        except WorkerFailed as error:
+            log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
+            return None

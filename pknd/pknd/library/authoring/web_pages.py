@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import re
 import sqlite3
-import sys
 from contextlib import suppress
 from dataclasses import replace
 
@@ -57,9 +56,7 @@ class PageFetcher:
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client
         self._media = media
-        self._articles = MediaReader(
-            command=(sys.executable, "-P", "-m", "pknd.formats.media.process", "articles")
-        )
+        self._articles = MediaReader("articles")
 
     async def fetch(self, url: str) -> WebPage:
         """Fetch and read a page.

@@ -118,13 +118,14 @@ def test_no_text_calls_anybody(text: str) -> None:
 
 
 async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
-    renderer = Renderer(seconds=1)
+    renderer, patient = Renderer(seconds=1), Renderer(seconds=60)
     slow = f"```autoit\n{' ' * 20_000}x\n```\n\n<script>"
     try:
         assert "&lt;script&gt;" in await renderer.markdown(slow)
-        assert "<em>well</em>" in await Renderer().markdown("All is *well* again.")
+        assert "<em>well</em>" in await patient.markdown("All is *well* again.")
     finally:
         await renderer.close()
+        await patient.close()
 
 
 @pytest.mark.parametrize("levels", [10, 50, 80])

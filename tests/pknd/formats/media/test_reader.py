@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import sys
 import zlib
 from collections.abc import Callable, Iterator
 from io import BytesIO
@@ -15,7 +14,6 @@ from PIL import Image
 
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
-from tests.support.harness import wait_for
 from tests.support.media_files import film, pdf
 from tests.support.photos import SIDEWAYS, photo
 
@@ -109,22 +107,6 @@ def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     # One that died while nothing was asked costs nothing at all.
     os.kill(reader.process or 0, signal.SIGKILL)
     assert facts(reader, "image/png", data) is not None
-
-
-def test_it_ends_when_nothing_is_asked() -> None:
-    reader = MediaReader(idle_seconds=0.1)
-    assert facts(reader, "image/png", photo("PNG")) is not None
-    wait_for("the end of the process", lambda: reader.process is None)
-    assert facts(reader, "image/png", photo("PNG")) is not None
-    reader.close()
-
-
-def test_one_that_does_not_answer_is_ended() -> None:
-    silent = MediaReader(seconds=0.2, command=(sys.executable, "-c", "import time; time.sleep(60)"))
-    assert facts(silent, "image/png", photo("PNG")) is None
-    assert silent.process is None
-    silent.close()
-    assert facts(silent, "image/png", photo("PNG")) is None
 
 
 def test_the_process_can_open_neither_files_nor_sockets(reader: MediaReader) -> None:

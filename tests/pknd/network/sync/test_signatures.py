@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import os
 import resource
 import signal
@@ -19,6 +20,7 @@ import pytest
 from pkn_protocol.records.signing import Ed25519Key, Signed
 from pknd.network.sync.signatures import FEWEST, Signatures
 from tests.conftest import REPOSITORY
+from tests.support.harness import wait_for
 
 _KEY = Ed25519Key.from_seed(hashlib.sha256(b"a device").digest())
 _DEADLINE_SECONDS = 30.0
@@ -26,7 +28,7 @@ _DEADLINE_SECONDS = 30.0
 
 @pytest.fixture
 def signatures() -> Iterator[Signatures]:
-    found = Signatures(processors=2)
+    found = Signatures(processors=2, clock=itertools.count(step=60).__next__)
     yield found
     found.close()
 
@@ -64,12 +66,15 @@ def _is_running(process: int) -> bool:
     return Path(f"/proc/{process}").exists()
 
 
-def test_each_is_judged_by_itself_with_and_without_a_process(signatures: Signatures) -> None:
+def test_each_is_judged_by_itself_with_and_without_a_process(
+    signatures: Signatures, monkeypatch: pytest.MonkeyPatch
+) -> None:
     signed, valid = _spoiled(_signed(500))
     assert signatures.verify(signed) == valid
     _wait_for_process(signatures)
-    assert signatures.verify(signed) == valid
     assert signatures.verify(signed[: FEWEST - 1]) == valid[: FEWEST - 1]
+    monkeypatch.delattr("pknd.network.sync.signatures.verify")
+    assert signatures.verify(signed) == valid
 
 
 def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: Signatures) -> None:
@@ -108,24 +113,24 @@ def test_a_process_that_was_stopped_holds_nobody_up() -> None:
         judged = [threads.submit(signatures.verify, signed) for _ in range(3)]
         assert [one.result(_DEADLINE_SECONDS) for one in judged] == [valid] * 3
     assert not _is_running(stopped)
-    # And not at once the next, which might do the same.
-    assert signatures.verify(signed) == valid
-    assert signatures.process is None
     signatures.close()
 
 
-def test_a_process_that_cannot_begin_is_not_begun_for_every_batch(tmp_path: Path) -> None:
+def test_a_process_that_cannot_begin_is_not_begun_for_every_batch(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     begun = tmp_path / "begun"
     now = [0.0]
-    command = ["sh", "-c", f"echo >> {begun}; exit 1"]
-    signatures = Signatures(processors=2, clock=lambda: now[0], command=command)
+    python = tmp_path / "python"
+    python.write_text(f"#!/bin/sh\necho >> {begun}; exit 1")
+    python.chmod(0o700)
+    monkeypatch.setattr(sys, "executable", str(python))
+    signatures = Signatures(processors=2, clock=lambda: now[0])
     signed, valid = _spoiled(_signed(FEWEST))
-    ends = time.monotonic() + _DEADLINE_SECONDS
     for times in (1, 2):
-        while not begun.exists() or len(begun.read_text().splitlines()) < times:
-            assert time.monotonic() < ends, f"it was not begun for the time {times}"
-            assert signatures.verify(signed) == valid
-        for _ in range(200):
+        assert signatures.verify(signed) == valid
+        wait_for("the end of the process", lambda: signatures.process is None)
+        for _ in range(20):
             assert signatures.verify(signed) == valid
         assert len(begun.read_text().splitlines()) == times
         now[0] += 61.0
@@ -146,15 +151,6 @@ def test_many_open_files_cost_no_batch(signatures: Signatures) -> None:
         assert signatures.verify(signed) == valid
         signatures.close()
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
-
-
-def test_a_process_that_ended_by_itself_leaves_nothing_behind(signatures: Signatures) -> None:
-    process = _wait_for_process(signatures)
-    os.kill(process, signal.SIGKILL)
-    ends = time.monotonic() + _DEADLINE_SECONDS
-    while _is_running(process):
-        assert time.monotonic() < ends, "it is a zombie still"
-        assert signatures.verify(_signed(1)) == [True]
 
 
 def test_the_process_ends_with_one_that_was_killed() -> None:

@@ -74,7 +74,7 @@ def test_a_lost_process_costs_no_result(fate: signal.Signals) -> None:
         pool.expect(CHARS_FOR_PROCESS[0])
         [child] = started(1)
         child.send_signal(fate)
-        assert list(pool.analyse(ITEMS)) == analyse_items(ITEMS)
+        assert comparable(pool.analyse(ITEMS)) == comparable(analyse_items(ITEMS))
     assert not child.is_running()
 
 

@@ -1,0 +1,195 @@
+"""Child processes that answer requests, one at a time.
+
+A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon sends `ASK`, and the child
+ends its turn with `DONE`. A child that reads foreign files may have been taken over: decode its replies
+strictly, and never unpickle them. A child ends with its input, so also when the daemon is killed.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import struct
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import IO, cast
+
+ASK, DONE = b"A", b"D"
+MOST_REPLY_BYTES = 32 * 1024 * 1024
+_HEAD = struct.Struct(">cI")
+
+
+class WorkerFailed(Exception):
+    """The child could not start, ended, took too long, or broke the rules."""
+
+
+class Pipes:
+    """One side's ends of the pipes between the daemon and a child."""
+
+    def __init__(self, source: IO[bytes], target: IO[bytes], most_bytes: float = math.inf) -> None:
+        self._source = source
+        self._target = target
+        self._most_bytes = most_bytes
+
+    @classmethod
+    def to_daemon(cls) -> Pipes:
+        """Take over a child's standard streams, so that a library that prints spoils no reply."""
+        target = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
+        os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
+        return cls(sys.stdin.buffer, target)
+
+    def serve(self, answer: Callable[[bytes], bytes]) -> None:
+        """Answer the daemon's requests until it is gone."""
+        with suppress(BrokenPipeError):
+            while True:
+                self.send(DONE, answer(self.receive()[1]))
+
+    def send(self, letter: bytes, data: bytes) -> None:
+        self._target.write(_HEAD.pack(letter, len(data)) + data)
+        self._target.flush()
+
+    def receive(self) -> tuple[bytes, bytes]:
+        letter, length = _HEAD.unpack(self._read(_HEAD.size))
+        if length > self._most_bytes:
+            raise WorkerFailed("the reply is too long")
+        return letter, self._read(length)
+
+    def close(self) -> None:
+        self._source.close()
+        with suppress(OSError):  # the rest of a request has no reader
+            self._target.close()
+
+    def _read(self, count: int) -> bytes:
+        data = self._source.read(count)
+        if len(data) < count:
+            raise BrokenPipeError("the other process has ended")
+        return data
+
+
+OnMessage = Callable[[Pipes, bytes, bytes], None]
+"""Handler of a child's messages before `DONE`; it gets the letter and the bytes."""
+
+
+class Worker:
+    """A module that runs as a child from the first request on, and again after it has ended.
+
+    The child is killed when a request takes more than `seconds`, or none comes for `idle_seconds`. Its
+    environment is empty unless one is given. All methods block, and several threads may call them.
+    """
+
+    def __init__(
+        self,
+        module: str,
+        *arguments: str,
+        seconds: float,
+        idle_seconds: float = math.inf,
+        environment: Mapping[str, str] | None = None,
+    ) -> None:
+        self._command = (sys.executable, "-P", "-m", module, *arguments)
+        self._seconds = seconds
+        self._idle_seconds = idle_seconds
+        self._environment = environment or {}
+        self._lock = threading.Lock()
+        self._child: _Child | None = None
+        self.closed = False
+
+    @property
+    def pid(self) -> int | None:
+        child = self._child
+        return child.process.pid if child is not None and child.process.poll() is None else None
+
+    def start(self) -> None:
+        """Let the child load its modules ahead of the first request, which reports a failure to start."""
+        with self._lock, suppress(OSError):
+            self._started().kill_at(time.monotonic() + self._idle_seconds)
+
+    def ask(self, request: bytes, on_message: OnMessage | None = None) -> bytes:
+        """Return the child's reply, or raise `WorkerFailed`."""
+        with self._lock:
+            deadline = time.monotonic() + self._seconds
+            while True:
+                # A child that ended while it was idle costs no request.
+                may_retry = self.pid is not None
+                try:
+                    child = self._started()
+                    child.kill_at(deadline)
+                    child.pipes.send(ASK, request)
+                    while (message := child.pipes.receive())[0] != DONE:
+                        may_retry = False
+                        if on_message is None:
+                            raise WorkerFailed("the reply is of an unknown kind")
+                        on_message(child.pipes, *message)
+                    child.kill_at(time.monotonic() + self._idle_seconds)
+                    return message[1]
+                except OSError as error:
+                    self._end()
+                    if time.monotonic() >= deadline:
+                        raise WorkerFailed("the process took too long") from error
+                    if not may_retry:
+                        raise WorkerFailed(error.strerror or str(error)) from error
+                except BaseException:
+                    # The rest of this reply would be taken for the next one.
+                    self._end()
+                    raise
+
+    def close(self) -> None:
+        """End the child. Waiting and later requests fail."""
+        self.closed = True
+        if (child := self._child) is not None:
+            # The thread that holds the lock waits for the child.
+            child.process.kill()
+        with self._lock:
+            self._end()
+
+    def _started(self) -> _Child:
+        if self.pid is None:
+            self._end()
+        if self._child is None and not self.closed:
+            self._child = _Child(self._command, self._environment)
+        # `close` may have missed a child that was only starting.
+        if self._child is None or self.closed:
+            raise BrokenPipeError("the worker is closed")
+        return self._child
+
+    def _end(self) -> None:
+        child, self._child = self._child, None
+        if child is not None:
+            child.kill_at(-math.inf)
+            child.process.wait()
+            child.pipes.close()
+
+
+class _Child:
+    """A process with a watchdog thread. Killing it also ends a blocked read or write of its pipes."""
+
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+        self.process = subprocess.Popen(
+            command,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            cwd="/",
+            env=environment,
+            # An interrupt from the terminal is for the daemon, which ends its children.
+            start_new_session=True,
+        )
+        source, target = cast("tuple[IO[bytes], IO[bytes]]", (self.process.stdout, self.process.stdin))
+        self.pipes = Pipes(source, target, MOST_REPLY_BYTES)
+        self._deadline = math.inf
+        self._changed = threading.Event()
+        threading.Thread(target=self._watch, name="pkn-watchdog", daemon=True).start()
+
+    def kill_at(self, deadline: float) -> None:
+        self._deadline = deadline
+        self._changed.set()
+
+    def _watch(self) -> None:
+        while (left := self._deadline - time.monotonic()) > 0:
+            self._changed.wait(None if left == math.inf else left)
+            self._changed.clear()
+        self.process.kill()
+        self.process.wait()
