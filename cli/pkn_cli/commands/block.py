@@ -34,7 +34,7 @@ def block(app: App, person: str, yes: bool) -> None:
         if found.trust is not Trust.BLOCKED:
             name = person_name(found.petname, found.name) or "no name"
             confirm(
-                f"Block {name} ({key_ref(found.id)}, {standing(found.trust, found.distance)}) "
+                f"Block {name} ({key_ref(found.id)}, {standing(found)}) "
                 f"and delete {count(found.items, 'item')} of theirs here?",
                 otherwise="nothing was changed",
             )

@@ -67,7 +67,7 @@ def _called(person: Person) -> str:
 
 
 def _standing(one: Person) -> str:
-    return standing(one.trust, one.distance) + (", summaries false" if one.doubted else "")
+    return standing(one) + (", summaries false" if one.doubted else "")
 
 
 COMMAND = people

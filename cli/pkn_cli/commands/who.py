@@ -57,7 +57,11 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
 def _print(app: App, one: Expert, before: str) -> None:
     own = one.trust is Trust.SELF
     name = author_name(one.author, one.author_name, claimed=one.author_claimed, own=own)
-    about = "" if own else f"  {key_ref(one.author)}, {harmless(distance_name(one.distance))}"
+    about = (
+        ""
+        if own
+        else f"  {key_ref(one.author)}, {harmless(distance_name(one.distance, circles=one.circles))}"
+    )
     app.say(f"{before}{name}{about}, {count(one.matching, 'item')}")
     for item in one.items:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")

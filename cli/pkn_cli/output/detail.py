@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pkn_cli.output.amounts import ago, count, date, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
-from pkn_cli.output.references import distance_name, item_ref, key_ref, name_of, version_ref
+from pkn_cli.output.references import item_ref, key_ref, name_of, place_of_item, version_ref
 from pkn_cli.output.surroundings import near_fields, record_fields, whereabouts
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, columns, dim, display_width
@@ -65,7 +65,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
     parts = [
         reference,
         name_of(item, own=own) + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
-        "" if own else distance_name(item.distance, blocked=item.trust is Trust.BLOCKED),
+        "" if own else place_of_item(item.trust, item.distance, item.audience)[0],
         ago(item.time) if item.dated is None else date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else harmless(item.kind),

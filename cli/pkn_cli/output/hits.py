@@ -10,10 +10,9 @@ import click
 from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of
-from pkn_cli.output.references import author_name, chosen_readers, distance_name
+from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
-from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Variant
 
 _INDENT = "    "
@@ -54,11 +53,7 @@ def _comment_lines(comment: FoundComment) -> list[str]:
 
 
 def _about(hit: Hit) -> list[str]:
-    parts = [author_of(hit)]
-    if hit.trust is not Trust.SELF:
-        parts.append(distance_name(hit.distance, blocked=hit.trust is Trust.BLOCKED))
-    if readers := chosen_readers(hit.audience):
-        parts.append(readers)
+    parts = [author_of(hit), *place_of_item(hit.trust, hit.distance, hit.audience)]
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age(hit.time))

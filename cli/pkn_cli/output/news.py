@@ -7,7 +7,7 @@ import click
 from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of
-from pkn_cli.output.references import author_name, chosen_readers
+from pkn_cli.output.references import author_name, chosen_readers, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
@@ -102,8 +102,8 @@ def _about(line: NewsLine) -> list[str]:
     if line.reason is NewsReason.VERSION and line.heads > 1:
         facts.append(f"{line.heads} current versions")
     if said is None and line.item.trust is Trust.NONE:
-        facts.append("stranger" if line.item.distance is None else f"distance {line.item.distance}")
-    if readers := chosen_readers(line.item.audience):
+        facts += place_of_item(line.item.trust, line.item.distance, line.item.audience)
+    elif readers := chosen_readers(line.item.audience):
         facts.append(readers)
     return facts
 

@@ -6,7 +6,7 @@ from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import claimed_name, distance_name, key_ref
 from pkn_cli.output.tables import print_fields
-from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.people import Peer, Person, Trust
 
 
 def print_person(person: Person, *, key: bool = True) -> None:
@@ -33,7 +33,7 @@ def _claim(person: Person) -> str:
 
 def trust_line(person: Person) -> str:
     """Write trust, distance and vouchers."""
-    parts = [standing(person.trust, person.distance)]
+    parts = [standing(person)]
     if person.doubted:
         parts.append("summaries found false")
     if person.vouched:
@@ -43,11 +43,11 @@ def trust_line(person: Person) -> str:
     return ", ".join(parts)
 
 
-def standing(trust: Trust, distance: int | None) -> str:
-    """Write `you`, `trusted`, `blocked`, `distance 2` or `stranger`."""
-    if trust is Trust.TRUSTED:
+def standing(person: Person | Peer) -> str:
+    """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2` or `stranger`."""
+    if person.trust is Trust.TRUSTED:
         return "trusted"
-    return distance_name(distance, blocked=trust is Trust.BLOCKED)
+    return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
 
 
 def seen(person: Person) -> str:

@@ -6,6 +6,7 @@ import re
 from typing import Protocol
 
 from pkn_cli.output.foreign import harmless
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 
 _ITEM = "bafyrei"
@@ -94,13 +95,23 @@ def person_name(petname: str | None, name: str | None) -> str:
     return claimed_name(name) if name else ""
 
 
-def distance_name(distance: int | None, *, blocked: bool = False) -> str:
-    """Write the distance of a person: you, distance 1 to 3, stranger, or blocked."""
+def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
+    """Write the distance of a person: you, in a circle, distance 1 to 3, stranger, or blocked."""
     if blocked:
         return "blocked"
+    if circles and distance not in (0, 1):
+        return f"in {harmless(', '.join(circles))}"
     if distance is None:
         return "stranger"
     return "you" if distance == 0 else f"distance {distance}"
+
+
+def place_of_item(trust: Trust, distance: int | None, audience: str) -> list[str]:
+    """Write how near an item's author is, and its chosen readers. A colleague's item needs one phrase."""
+    if trust is Trust.NONE and distance == 1:
+        return [f"in {harmless(audience)}"]
+    near = "" if trust is Trust.SELF else distance_name(distance, blocked=trust is Trust.BLOCKED)
+    return [part for part in (near, chosen_readers(audience)) if part]
 
 
 def chosen_readers(audience: str) -> str | None:

@@ -27,7 +27,7 @@ class WhoRequest:
 class Expert:
     """Somebody who published on a subject: `matching` items of theirs match, `items` are the best of them.
 
-    `score` compares the people of one answer; names as in `ItemSummary`.
+    `score` compares the people of one answer; names as in `ItemSummary`, `circles` as in `Person`.
     """
 
     author: str
@@ -38,6 +38,7 @@ class Expert:
     score: float
     matching: int
     items: tuple[ItemSummary, ...]
+    circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ class Peer:
     `name` is claimed by the other side, `petname` ours. `last_seen` in ms since the epoch. `items` counts
     the author's items held here; bytes are those of this daemon's run. `problem` says why the last try
     failed; `fetching` how far it is with what is lacking here and held there. `way` is `direct` or `relayed`
-    while it is connected; `through` names the friend who relays.
+    while it is connected; `through` names the friend who relays. `circles` as in `Person`.
     """
 
     device: str
@@ -63,6 +63,7 @@ class Peer:
     fetching: Fetching | None = None
     way: str | None = None
     through: str | None = None
+    circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +94,7 @@ class Person:
     sketch was not of that text, so that what is theirs is found by titles and tags alone. `vouch_withdrawn`,
     in the answer to an act alone: we vouched until then, and it ended that too. `granted`: they let the user
     read what they publish to trusted people, at one time at least.
+    `circles` names the circles that they share with the user.
     """
 
     id: str
@@ -110,6 +112,7 @@ class Person:
     doubted: bool = False
     vouch_withdrawn: bool = False
     granted: bool = False
+    circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

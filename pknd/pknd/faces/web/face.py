@@ -76,12 +76,14 @@ class Near:
 
     def speaker(self, item: ItemSummary) -> Speaker:
         """The author of an item."""
+        person = self._by_id.get(item.author)
         return speaker(
             item.author,
             item.author_name,
             claimed=item.author_claimed,
             trust=item.trust,
             distance=item.distance,
+            circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
 

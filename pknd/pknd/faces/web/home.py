@@ -59,7 +59,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         notes=sum(one.items for one in near.people),
         problems=services.problems(),
         alerts=[one for one in await services.status.alerts() if in_words(one.next)],
-        strangers=[one for one in near.people if one.distance is None and one.online],
+        strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
     )
 

@@ -38,6 +38,7 @@ async def _show(
                 claimed=peer.petname is None,
                 trust=peer.trust,
                 distance=peer.distance,
+                circles=peer.circles,
                 via=near.via(peer.author) if peer.author and peer.distance not in (None, 0, 1) else None,
             ),
         )

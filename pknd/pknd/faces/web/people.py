@@ -37,7 +37,9 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
     invitations = [
         one for one in made.invitations if one.state is InvitationState.OPEN and one.kind == "person"
     ]
-    known = [one for one in near.people if one.distance is not None or one.trust is Trust.BLOCKED]
+    known = [
+        one for one in near.people if one.distance is not None or one.circles or one.trust is Trust.BLOCKED
+    ]
     strangers = [one for one in near.people if one not in known and (one.items or one.online)]
     strangers.sort(key=lambda one: (not one.online, -one.items))
     shown = [*known, *strangers[:_MOST_STRANGERS]]

@@ -41,7 +41,14 @@ class Speaker:
 
 
 def speaker(
-    author: str, name: str, *, claimed: bool, trust: Trust, distance: int | None, via: str | None = None
+    author: str,
+    name: str,
+    *,
+    claimed: bool,
+    trust: Trust,
+    distance: int | None,
+    via: str | None = None,
+    circles: tuple[str, ...] = (),
 ) -> Speaker:
     """Place a person by their distance; `via` names who vouches for them."""
     if trust is Trust.SELF:
@@ -50,6 +57,8 @@ def speaker(
         return Speaker(author, name, 1, "trusted")
     if trust is Trust.BLOCKED:
         return Speaker(author, f"“{name}”" if claimed else name, STRANGER, "blocked")
+    if circles:
+        return Speaker(author, f"“{name}”" if claimed else name, 1, f"in {', '.join(circles)}")
     if distance is not None:
         return Speaker(author, name, 2, f"through {via}" if via else "near")
     return Speaker(author, f"“{name}”" if claimed else name, STRANGER, "a stranger")
@@ -59,7 +68,15 @@ def speaker_of(person: Person, via: str | None = None) -> Speaker:
     """Place a person that the list of people has."""
     name = person.petname or person.name or person.id[-10:]
     claimed = person.petname is None
-    return speaker(person.id, name, claimed=claimed, trust=person.trust, distance=person.distance, via=via)
+    return speaker(
+        person.id,
+        name,
+        claimed=claimed,
+        trust=person.trust,
+        distance=person.distance,
+        via=via,
+        circles=person.circles,
+    )
 
 
 def when(time_ms: int, now_ms: int) -> str:

@@ -26,7 +26,7 @@ def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) 
         for other in backlinks(db, item, most=_MOST_CUTTINGS)
         if isinstance(other.record.body, Item)
         and (other.record.body.derived_from in names or _is_first_link(other.record.body, item))
-        and other.record.author in view.distances
+        and view.distance(other.record.author, other.record.audience) is not None
     )
 
 

@@ -93,7 +93,7 @@ def detail_of(
             Reference(
                 cid_text(other.record.item_id),
                 other.record.body.title,
-                stranger=other.record.author not in view.distances,
+                stranger=view.distance(other.record.author, other.record.audience) is None,
                 author=did_key(other.record.author),
             )
             for other in backlinks(db, record.item_id, most=_MOST_BACKLINKS)

@@ -70,7 +70,7 @@ def comments_of(
             as_written(db, record, record.body.text) if author == view.me else record.body.text,
             own=author == view.me,
             reply_to=cid_text(names.get(about, about)) if is_reply else None,
-            distance=view.distances.get(author),
+            distance=view.distance(author, record.audience),
             voucher=None if voucher in (None, author) else did_key(voucher),
             edited=None if record.id == name else record.time,
             in_circle=record.audience in view.circles,

@@ -54,7 +54,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         author_name=name,
         author_claimed=claimed,
         trust=view.trust(record.author),
-        distance=view.distances.get(record.author),
+        distance=view.distance(record.author, record.audience),
         time=record.time,
         tags=item.tags,
         excerpt=shown_excerpt(item.excerpt, None if item.payload is None else item.payload.type),

@@ -41,8 +41,10 @@ _MOST_TERMS = 64
 """No comment has all words of a longer query, and each word costs another look into the index."""
 _MOST_ITEMS = 100
 """Items that comments bring up, the best ones."""
-_SHOWN = "SELECT rowid, author, item, time, expires FROM record WHERE kind = 'comment' AND shown AND"
-_Row: TypeAlias = tuple[int, bytes, bytes, int, int | None]
+_SHOWN = (
+    "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
+)
+_Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 
 
 @value_class
@@ -84,7 +86,8 @@ def with_commented(
         return list(hits), {}
     found = _found_comments(db, scores, wanted.now, view, rank_weights)
     by_id = {hit.held.record.id: hit for hit in hits}
-    ratings = Ratings(db, view.distances, view.weights, wanted.now)
+    colleagues = view.colleagues
+    ratings = Ratings(db, view.distances, view.weights, wanted.now, colleagues)
     for item, best in islice(_bringing_up(found, hits), _MOST_ITEMS):
         held = _shown_head(db, item, wanted)
         if held is None or _comment(db, best, query) is None:
@@ -96,7 +99,15 @@ def with_commented(
         elif not _is_excluded(db, index, held, query, text_of):
             hit = LocalHit(held, best.score, None, True, Rank(best.score, 1.0, 1.0, 1.0))
             rank = rank_of(
-                db, hit, wanted.now, view.distances, view.weights, ratings, rank_weights, asked_in_vain=False
+                db,
+                hit,
+                wanted.now,
+                view.distances,
+                view.weights,
+                colleagues,
+                ratings,
+                rank_weights,
+                asked_in_vain=False,
             )
             by_id[held.record.id] = replace(hit, rank=rank)
     return list(by_id.values()), found
@@ -109,16 +120,17 @@ def _found_comments(
     view: PeopleView,
     rank_weights: Weights,
 ) -> CommentsFound:
-    """The comments by the user and people within the horizon, by item."""
+    """The comments by the user, by people within the horizon and in circles, by item."""
     found: dict[Cid, list[ScoredComment]] = defaultdict(list)
-    for rowid, by, item, time, expires in _rows(db, scores, view.distances):
+    for rowid, by, item, time, expires, audience in _rows(db, scores, view):
         author = AuthorId(by)
-        distance = view.distances.get(author)
+        distance = view.distance(author, audience)
         if distance is None or time > now + MOST_AHEAD_MS or (expires is not None and expires <= now):
             continue
         share = comment_share(distance, view.weights.get(author), rank_weights)
         score, whole = scores[rowid].score * share, scores[rowid].whole
-        found[Cid(item)].append(ScoredComment(rowid, score, share, whole, view.introducers.get(author)))
+        introducer = None if audience in view.circles else view.introducers.get(author)
+        found[Cid(item)].append(ScoredComment(rowid, score, share, whole, introducer))
     for of_item in found.values():
         of_item.sort(key=lambda one: (-one.score, one.rowid))
     return found
@@ -142,12 +154,10 @@ def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[C
     return sorted(best, key=lambda entry: (-entry[1].score, entry[0]))
 
 
-def _rows(
-    db: sqlite3.Connection, scores: Mapping[int, CommentScore], near: Mapping[AuthorId, int]
-) -> Iterator[_Row]:
+def _rows(db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView) -> Iterator[_Row]:
     if len(scores) <= _MOST_LOOKED_UP:
         return cast(Iterator[_Row], select_in(db, f"{_SHOWN} rowid IN", list(scores)))
-    rows = cast(Iterator[_Row], select_in(db, f"{_SHOWN} author IN", list(near)))
+    rows = cast(Iterator[_Row], select_in(db, f"{_SHOWN} author IN", list(view.neighbours | view.former)))
     return (row for row in rows if row[0] in scores)
 
 

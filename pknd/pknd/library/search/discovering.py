@@ -137,6 +137,7 @@ class Discovering:
             text_of=lambda _db, _held: None,
             distances=view.distances,
             weights=view.weights,
+            colleagues=view.colleagues,
             index=index,
             rank_weights=rank_weights or self._config.config.rank_weights,
         )
@@ -166,6 +167,7 @@ def _expert(
         author_claimed=claimed,
         trust=view.trust(author),
         distance=view.distances.get(author),
+        circles=view.circles_with(author),
         score=score,
         matching=len(items),
         items=tuple(

@@ -20,6 +20,7 @@ from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.ratings import Ratings
@@ -152,6 +153,7 @@ def local_query(
     text_of: TextOf,
     distances: Mapping[AuthorId, int],
     weights: Mapping[AuthorId, float] | None = None,
+    colleagues: Colleagues = NO_COLLEAGUES,
     index: IndexReader | None = None,
     rank_weights: Weights = DEFAULT_WEIGHTS,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
@@ -165,17 +167,18 @@ def local_query(
     """
     weights = {} if weights is None else weights
     ratings = (
-        Ratings(db, distances, weights, wanted.now)
+        Ratings(db, distances, weights, wanted.now, colleagues)
         if rank_weights.ratings
         else Ratings(db, {}, {}, wanted.now)
     )
 
     def standing(row: Row) -> float:
-        _, block, received, *_ = row
+        _, block, received, *_, scope = row
         author, kind, claimed = glance_at(block)
         return rank(
             1.0,
-            distance=distances.get(author),
+            # An upper bound: any sealed record may be one of a circle.
+            distance=record_distance(distances.get(author), in_circle=bool(colleagues and scope)),
             weight=weights.get(author),
             kind=kind,
             claimed=claimed,
@@ -187,7 +190,9 @@ def local_query(
     best = _Best(limit, ratings, rank_weights, standing)
     for hit in _matches(db, query, Matches(db, query, statistics, index), wanted, text_of, best=best):
         vain = is_withheld(db, hit.held, withheld)
-        ranked = rank_of(db, hit, wanted.now, distances, weights, ratings, rank_weights, asked_in_vain=vain)
+        ranked = rank_of(
+            db, hit, wanted.now, distances, weights, colleagues, ratings, rank_weights, asked_in_vain=vain
+        )
         best.enter(LocalHit(hit.held, hit.text_score, None, hit.confirmed, ranked))
     return best.ordered()
 
@@ -243,6 +248,7 @@ def rank_of(
     now: int,
     distances: Mapping[AuthorId, int],
     weights: Mapping[AuthorId, float],
+    colleagues: Colleagues,
     ratings: Ratings,
     rank_weights: Weights,
     *,
@@ -252,7 +258,7 @@ def rank_of(
     record = hit.held.record
     return rank(
         hit.text_score,
-        distance=distances.get(record.author),
+        distance=record_distance(distances.get(record.author), in_circle=record.audience in colleagues),
         weight=weights.get(record.author),
         claimed_long=is_claim(db, hit.held, distances),
         asked_in_vain=asked_in_vain,

@@ -76,7 +76,7 @@ class PeerAnswers:
             record = match.held.record
             ranked = rank(
                 match.text,
-                distance=view.distances.get(record.author),
+                distance=view.distance(record.author, record.audience),
                 weight=view.weights.get(record.author),
                 kind=record.kind,
                 claimed=record.time if record.dated is None else record.dated,
@@ -103,7 +103,7 @@ class PeerAnswers:
         withheld = self._withheld.records
         held = {cid: one for cid in records if (one := get(db, cid)) is not None}
         gone = taken_back(db, (record for cid, record in records.items() if cid not in held))
-        ratings = Ratings(db, view.distances, view.weights, now)
+        ratings = Ratings(db, view.distances, view.weights, now, view.colleagues)
         found = {}
         for cid, record in records.items():
             one = held.get(cid) or _passing(record, now)

@@ -10,6 +10,7 @@ from typing import TypeAlias, cast
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues
 from pknd.storage.store.records.remarks import COUNTS
 from pknd.storage.store.rows import select_in
 
@@ -33,15 +34,18 @@ class Ratings:
         distances: Mapping[AuthorId, int],
         weights: Mapping[AuthorId, float],
         now: int,
+        colleagues: Colleagues = NO_COLLEAGUES,
     ) -> None:
         self._db = db
         self._weights = {**weights, **{author: 1.0 for author, far in distances.items() if far == 0}}
+        self._colleagues = colleagues
+        self._near = set(self._weights).union(*colleagues.values())
         self._when = {"now": now, "latest": now + MOST_AHEAD_MS}
-        raters = db.execute("SELECT DISTINCT author FROM rating") if self._weights else ()
-        self._raters = [author for (author,) in raters if author in self._weights]
+        raters = db.execute("SELECT DISTINCT author FROM rating") if self._near else ()
+        self._raters = [author for (author,) in raters if author in self._near]
         self.are_any = bool(self._raters)
         """Whether somebody within the horizon has rated anything."""
-        self._left = len(self._weights)
+        self._left = len(self._near)
         self._by_near: Mapping[bytes, list[_Given]] | None = None
         self._rated: set[bytes] = set()
         self._listed: bool | None = None
@@ -49,14 +53,15 @@ class Ratings:
         self._have: Collection[int] | None = None
 
     def of(self, record: Record) -> list[tuple[float, int]]:
-        """Weight and value of each rating of an item by a person within the horizon, but for the author's
-        own."""
+        """Weight and value of each rating of an item by a person within the horizon or in the item's circle,
+        but for the author's own."""
         if not self.are_any:
             return []
+        members = self._colleagues.get(record.audience or "", ())
         return [
-            (self._weights[AuthorId(author)], value)
+            (1.0 if author in members else self._weights[AuthorId(author)], value)
             for author, value in sorted(self._about(record.item_id))
-            if author != record.author and author in self._weights
+            if author != record.author and (author in members or author in self._weights)
         ]
 
     def look_at(self, docs: Collection[int]) -> None:
@@ -117,7 +122,7 @@ class Ratings:
             rows = select_in(
                 self._db,
                 "SELECT item, author, value, time, expires FROM rating WHERE author IN",
-                list(self._weights),
+                list(self._near),
             )
             for row in rows:
                 item, author, value, time, expires = cast(_Row, row)

@@ -181,6 +181,7 @@ class Queries:
             text_of=text_of,
             distances=view.distances,
             weights=view.weights,
+            colleagues=view.colleagues,
             rank_weights=weights,
             withheld=withheld,
         )

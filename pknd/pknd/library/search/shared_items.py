@@ -18,7 +18,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.lookup import BY_NEAR, IN_CIRCLE, ITEM_KIND_LIST, decoded
+from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded
 
 _TIMEOUT_S = 30.0
 _MOST = 50
@@ -102,7 +102,7 @@ def _shared_by(db: sqlite3.Connection, author: bytes) -> list[Share]:
 
 def _shares(db: sqlite3.Connection, condition: str, *values: object) -> list[Share]:
     rows = db.execute(
-        f"SELECT block FROM record WHERE kind = 'share' AND shown AND ({BY_NEAR} OR {IN_CIRCLE})"  # noqa: S608
+        f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN}"  # noqa: S608
         f" AND {condition} ORDER BY time DESC LIMIT ?",
         (*values, _MOST),
     )

@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.changes import changes
 from pknd.storage.store.index.index import IndexReader, Totals, collection
+from pknd.storage.store.records.lookup import IN_CIRCLE
 from pknd.storage.store.rows import select_in
 
 _Row: TypeAlias = tuple[int, int, int]
@@ -85,8 +86,8 @@ def _left_out(
         doc: (length, bool(public))
         for author in sorted(authors - set(near))
         for doc, length, public in db.execute(
-            "SELECT document.doc, document.length, document.public FROM record"
-            " JOIN document ON document.doc = record.rowid WHERE record.author = ?",
+            "SELECT document.doc, document.length, document.public FROM record"  # noqa: S608
+            f" JOIN document ON document.doc = record.rowid WHERE record.author = ? AND NOT {IN_CIRCLE}",
             (author,),
         )
     }

@@ -238,6 +238,7 @@ class PeerDirectory:
             petname=None if author is None else view.petname(author),
             trust=trust,
             distance=None if author is None else view.distances.get(author),
+            circles=view.circles_with(author),
             state=PeerState.ONLINE if link is not None else PeerState.OFFLINE,
             found=Found(found),
             addresses=addresses,

@@ -118,7 +118,7 @@ class Direct:
         if introduced is None:
             agreed = link.peer.author in friends.wanted()
         else:
-            agreed = friends.trusts(link) and friends.may_introduce(link, introduced)
+            agreed = friends.relies_on(link) and friends.may_introduce(link, introduced)
         if not (agreed and friends.goes_direct):
             raise Declined
 

@@ -59,6 +59,10 @@ class Friends:
     def trusts(self, link: Link) -> bool:
         return self._people.view.trust(link.peer.author) in (Trust.SELF, Trust.TRUSTED)
 
+    def relies_on(self, link: Link) -> bool:
+        """Tell whether a peer is trusted or a colleague."""
+        return self.trusts(link) or bool(self._people.view.circles_with(link.peer.author))
+
     def wanted(self) -> frozenset[AuthorId]:
         """Return the people to meet: the user, trusted people, and those in a circle with the user."""
         if not self.takes_part:
@@ -70,18 +74,26 @@ class Friends:
         return self._wanted[1]
 
     def wanted_through(self, link: Link) -> frozenset[AuthorId]:
-        """Return the people whom a peer may introduce. An inviter's friend introduces only the inviter."""
+        """Return the people whom a peer may introduce.
+
+        A colleague introduces only the members of common circles, so that one team learns nothing of another.
+        An inviter's friend introduces only the inviter.
+        """
         if link.is_relayed:
             return frozenset()
         if self.trusts(link):
             return self.wanted()
         inviters = frozenset(one for one, friend in self._memory.inviters if friend == link.peer.author)
-        return inviters and inviters & self.wanted()
+        circles = (one.people for one in self._people.view.circles.values())
+        return inviters.union(*(people for people in circles if link.peer.author in people)) & self.wanted()
 
     def may_introduce(self, link: Link, contact: m.Contact) -> bool:
-        """Tell whether a peer may bring a device. A stolen one must not even learn this machine's address."""
-        is_removed = (contact.author, contact.device) in self._people.view.removed
-        return not is_removed and contact.author in self.wanted_through(link)
+        return bool(self._introducible(link, {contact}))
+
+    def _introducible(self, link: Link, contacts: set[m.Contact]) -> list[m.Contact]:
+        """Select the devices that a peer may bring. A stolen one must not learn this machine's address."""
+        wanted, removed = self.wanted_through(link), self._people.view.removed
+        return [one for one in contacts if one.author in wanted and (one.author, one.device) not in removed]
 
     def handles_at(self, link: Link) -> tuple[bytes, ...]:
         """List the invitations whose guests a peer may bring."""
@@ -112,7 +124,7 @@ class Friends:
         """Return the devices that can be met now, each with its introducers."""
         found: dict[m.Contact, list[Link]] = {}
         for link, told in self.reports():
-            for contact in set(told.contacts):
-                if self.may_introduce(link, contact) and contact.device != self._env.keys.device:
+            for contact in self._introducible(link, set(told.contacts)):
+                if contact.device != self._env.keys.device:
                     found.setdefault(contact, []).append(link)
         return found

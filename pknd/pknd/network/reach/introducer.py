@@ -6,9 +6,9 @@ import asyncio
 from hmac import compare_digest
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.control.people import Trust
 from pkn_protocol.reach.addresses import as_observed, is_public
 from pkn_protocol.reach.hashes import handle_proof, sought_hash
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
@@ -17,7 +17,7 @@ from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.pipes import Pipe, Pipes
 from pknd.network.reach.requests import Declined, RateLimit, Requests
 from pknd.network.reach.tasks import Tasks
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
@@ -33,7 +33,7 @@ class _Wishes:
 
 
 class Introducer:
-    """Introducer of two people who both ask for it. The user trusts both, or one is the other's guest."""
+    """Introducer of two people who both ask for it. Each is trusted, a colleague, or the other's guest."""
 
     def __init__(
         self,
@@ -52,6 +52,7 @@ class Introducer:
         self._addresses = addresses
         self._requests = requests
         self._tasks = tasks
+        self._served: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
         self._wishes: dict[Link, _Wishes] = {}
         self._pairs = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
@@ -132,8 +133,10 @@ class Introducer:
     def _serves(self, link: Link) -> bool:
         if (link.peer.author, link.peer.device) in self._people.view.removed:
             return False
-        trust = self._people.view.trust(link.peer.author)
-        return self._config.config.reach != "off" and trust in (Trust.SELF, Trust.TRUSTED)
+        view = self._people.view
+        if self._served[0] is not view:
+            self._served = view, view.trusted.union({view.me}, *view.colleagues.values())
+        return self._config.config.reach != "off" and link.peer.author in self._served[1]
 
     def _may_meet(self, one: Link, other: Link) -> bool:
         if one is other or not (self._serves(one) or self._serves(other)):

@@ -125,7 +125,7 @@ class Reach:
         else:
             self.friends.note(link, message)
         with contextlib.suppress(Declined):
-            if not self.friends.trusts(link):
+            if not self.friends.relies_on(link):
                 self._strangers.take(link.peer.device)
             self._wake.set()
 

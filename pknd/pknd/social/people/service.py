@@ -102,7 +102,8 @@ class People:
         def work(db: sqlite3.Connection) -> PeopleShape:
             counts, seen = items_by_author(db) if counted else {}, _last_seen(db)
             everybody = {*known_authors(db), view.me}
-            ordered = sorted(everybody, key=lambda a: (view.distances.get(a, 9), view.name(a)[0], a))
+            places = {**dict.fromkeys(view.companions, 1.5), **view.distances}
+            ordered = sorted(everybody, key=lambda a: (places.get(a, 9), view.name(a)[0], a))
             return PeopleShape(tuple(_person(db, a, view, online, counts.get(a, 0), seen) for a in ordered))
 
         return await self._env.store.read(work)
@@ -329,6 +330,7 @@ def _person(
         petname=view.petname(author),
         trust=view.trust(author),
         distance=view.distances.get(author),
+        circles=view.circles_with(author),
         fingerprint=fingerprint(author),
         items=items,
         devices=len(devices_of(db, author)),

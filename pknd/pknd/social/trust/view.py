@@ -11,6 +11,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.rosters import NamedCircle, named_circles
+from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import value_class
@@ -86,6 +87,21 @@ class PeopleView:
             return circle.people - {self.me}
         member = only_member(audience)
         return frozenset() if member is None else frozenset({member}) - {self.me}
+
+    def distance(self, author: AuthorId, audience: str | None) -> int | None:
+        """Return the distance of a record by an author for an audience."""
+        return record_distance(self.distances.get(author), in_circle=audience in self.circles)
+
+    @property
+    def colleagues(self) -> Colleagues:
+        left_out = self.blocked | {self.me}
+        return {audience: circle.people - left_out for audience, circle in self.circles.items()}
+
+    def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
+        """Name the circles that the user shares with another person."""
+        if author is None or self.trust(author) in (Trust.SELF, Trust.BLOCKED):
+            return ()
+        return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.people))
 
     @property
     def companions(self) -> frozenset[AuthorId]:

@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.lookup import OWNER, get
-from pknd.storage.store.records.owners import BY_KNOWN, DROPS
+from pknd.storage.store.records.lookup import BY_KNOWN, OWNER, get
+from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import note_erased
 from pknd.storage.store.records.versions import refresh_item

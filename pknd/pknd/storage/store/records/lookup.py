@@ -40,6 +40,7 @@ BY_NEAR = (
 
 IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 """SQL for records in a named circle: its members speak to each other there, however near they are."""
+BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
 
 
 @value_class
@@ -58,10 +59,11 @@ _TAGGINGS = (
     "record AS said JOIN tag ON tag.record = said.rowid"  # noqa: S608
     " WHERE said.kind = 'tagging' AND said.shown"
     " AND (said.author IN (SELECT author FROM person WHERE trust = 'trusted')"
+    f" OR {IN_CIRCLE.replace('record.', 'said.')}"
     f" OR said.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
 )
-"""SQL for the tags that the user and trusted people gave to items. Anybody beyond could tag everything with
-everything."""
+"""SQL for the tags that the user, trusted people and members of a circle gave to items. Others could tag
+everything with everything."""
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
 Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
@@ -221,9 +223,9 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         values.append(wanted.audience)
     if wanted.unanswered:
         clauses.append(
-            f"record.kind = 'question' AND {BY_NEAR} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+            f"record.kind = 'question' AND {BY_KNOWN} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
-            f" AND answer.author <> record.author AND {BY_NEAR.replace('record.', 'answer.')})"
+            f" AND answer.author <> record.author AND {BY_KNOWN.replace('record.', 'answer.')})"
         )
     if not wanted.feeds:
         clauses.append(NO_FEED_ENTRY)
@@ -277,7 +279,7 @@ def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """Shown items that link to an item; those by people near come first, so that no crowd hides them."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
-        " ORDER BY record.author IN (SELECT author FROM near) DESC, record.time DESC LIMIT ?2",
+        f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",
         (item, most),
     )
     return [held_of_row(row) for row in rows]

@@ -9,14 +9,13 @@ import sqlite3
 
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import BY_NEAR, IN_CIRCLE, ITEM_KIND_LIST
+from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST
 
 DROPS = (
     "replaced CROSS JOIN record ON record.rowid = replaced.record"
     f" WHERE record.kind = '{DROP}' AND record.understood"
 )
 """SQL for dropped versions (`old`), each with the `record` that names it."""
-BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
 
 
 def proven_owner(db: sqlite3.Connection, item: Cid) -> AuthorId | None:

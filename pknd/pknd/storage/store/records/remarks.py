@@ -19,7 +19,15 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import BY_NEAR, COLUMNS, IN_CIRCLE, Held, get_row, held_of_row
+from pknd.storage.store.records.lookup import (
+    BY_KNOWN,
+    BY_NEAR,
+    COLUMNS,
+    IN_CIRCLE,
+    Held,
+    get_row,
+    held_of_row,
+)
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, in the words of the partial index on them."""
@@ -162,7 +170,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
     return Remarks(
         held("comment"),
         held("share"),
-        held("tagging", f"({BY_NEAR} OR {IN_CIRCLE})"),
+        held("tagging", BY_KNOWN),
         (count, total),
         tuple((AuthorId(author), value) for author, value in ratings),
     )

@@ -9,6 +9,7 @@ from sqlite_utils import Database
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.bookmarks import has_page, page_words
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
@@ -45,13 +46,14 @@ def page_text(db: sqlite3.Connection, record: Record) -> str | None:
 
 def counted_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
     """Return the stems of a bookmark's page that count here: those of its text, or the claim of an author
-    within the horizon."""
+    within the horizon or in a circle."""
     if not has_page(record):
         return None
     if isinstance(record.body, Item) and (text := page_text(db, record)) is not None:
         return text_stems(record.body, text)
     is_near = db.execute("SELECT 1 FROM near WHERE author = ?", (record.author,)).fetchone() is not None
-    return page_words(record) if is_near and not is_doubted(db, record.author) else None
+    in_circle = name_in(record.audience or "") is not None
+    return page_words(record) if (is_near or in_circle) and not is_doubted(db, record.author) else None
 
 
 def reindex_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:

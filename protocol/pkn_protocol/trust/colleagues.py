@@ -1,0 +1,18 @@
+"""Nearness within a circle (SPEC, Trust, Colleagues)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from types import MappingProxyType
+from typing import TypeAlias
+
+from pkn_protocol.records.ids import AuthorId
+
+Colleagues: TypeAlias = Mapping[str, Collection[AuthorId]]
+"""The other members of each circle that the reader is in, by the circle's `audience`."""
+NO_COLLEAGUES: Colleagues = MappingProxyType({})
+
+
+def record_distance(distance: int | None, *, in_circle: bool) -> int | None:
+    """Return the distance of a record from that of its author. In the reader's circles it is at most 1."""
+    return 1 if in_circle and distance != 0 else distance
