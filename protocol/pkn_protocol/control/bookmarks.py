@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.routes import Route, between
+
 MOST_BOOKMARKS = 10_000
 """Addresses in one reply."""
 
@@ -18,8 +20,8 @@ class BookmarkFilter:
     tags: tuple[str, ...] = ()
     author: str | None = None
     popular: bool = False
-    limit: int = 20
-    offset: int = 0
+    limit: int = between(1, MOST_BOOKMARKS, 20)
+    offset: int = between(0, 2**32, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,3 +56,6 @@ class Bookmarks:
 
     bookmarks: tuple[Bookmark, ...]
     total: int
+
+
+BOOKMARKS = Route("GET /v1/bookmarks", BookmarkFilter, Bookmarks, "List bookmarks by address")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.routes import NOTHING, Route
+
 
 @dataclass(frozen=True, slots=True)
 class CircleMember:
@@ -45,3 +47,13 @@ class CircleRequest:
 
     people: tuple[str, ...] = ()
     past: bool = False
+
+
+CIRCLES = Route("GET /v1/circles", NOTHING, Circles, "List the user's circles")
+CIRCLE = Route("GET /v1/circles/{circle}", NOTHING, Circle, "Show a circle")
+NEW_CIRCLE = Route("POST /v1/circles/{circle}/new", CircleRequest, Circle, "Make a circle; ignores `past`")
+ADD_TO_CIRCLE = Route("POST /v1/circles/{circle}/add", CircleRequest, Circle, "Add people")
+REMOVE_FROM_CIRCLE = Route("POST /v1/circles/{circle}/remove", CircleRequest, Circle, "Remove people")
+DELETE_CIRCLE = Route("POST /v1/circles/{circle}/delete", NOTHING, Circle, "Delete an own circle")
+LEAVE_CIRCLE = Route("POST /v1/circles/{circle}/leave", NOTHING, Circle, "Leave another person's circle")
+JOIN_CIRCLE = Route("POST /v1/circles/{circle}/join", NOTHING, Circle, "Join another person's circle")

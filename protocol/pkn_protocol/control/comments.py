@@ -6,6 +6,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.routes import NOTHING, Route
+
 
 @dataclass(frozen=True, slots=True)
 class Comment:
@@ -28,3 +30,6 @@ class Comment:
     voucher: str | None = None
     edited: int | None = None
     in_circle: bool = False
+
+
+COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from pkn_protocol.control.routes import Route
+
 
 @dataclass(frozen=True, slots=True)
 class RemoveDeviceRequest:
@@ -48,3 +50,8 @@ class RemovedDevice:
     dry_run: bool
     trusted: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+
+
+REMOVE_DEVICE = Route(
+    "POST /v1/devices/{device}/remove", RemoveDeviceRequest, RemovedDevice, "Remove a machine", slow=True
+)

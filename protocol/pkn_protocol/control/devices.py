@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.invitations import Invitation
+from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.work import Work
+
 
 @dataclass(frozen=True, slots=True)
 class OwnDevice:
@@ -66,3 +70,11 @@ class Duplicate:
 class Duplicates:
     duplicates: tuple[Duplicate, ...]
     retracted: int
+
+
+DEVICES = Route("GET /v1/devices", NOTHING, OwnDevices, "List the user's machines")
+INVITE_DEVICE = Route(
+    "POST /v1/devices/invitations", InviteDeviceRequest, Invitation, "Invite a machine", status=201
+)
+DUPLICATES = Work("POST /v1/devices/duplicates", DuplicatesRequest, Duplicates, "Find files imported twice")
+RENAME_DEVICE = Route("PUT /v1/devices/{device}/name", RenameDeviceRequest, OwnDevice, "Rename a machine")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.summaries import ItemSummary
 
 DEFAULT_EXPERTS = 10
@@ -19,7 +20,7 @@ class WhoRequest:
     count."""
 
     query: str
-    limit: int = DEFAULT_EXPERTS
+    limit: int = between(1, MOST_EXPERTS, DEFAULT_EXPERTS)
     private: bool = True
 
 
@@ -54,3 +55,12 @@ class Related:
     """What is like an item, most alike first."""
 
     items: tuple[ItemSummary, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class RelatedFilter:
+    limit: int = between(1, MOST_RELATED, DEFAULT_RELATED)
+
+
+WHO = Route("POST /v1/who", WhoRequest, Experts, "Find people who wrote on a subject")
+RELATED = Route("GET /v1/items/{item}/related", RelatedFilter, Related, "List similar items")

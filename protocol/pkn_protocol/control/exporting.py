@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.work import FileNote
+from pkn_protocol.control.work import FileNote, Work
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,3 +78,8 @@ class BundleWritten:
     size: int
     missing: tuple[FileNote, ...] = ()
     earlier: str | None = None
+
+
+EXPORT_MARKDOWN = Work("POST /v1/export/markdown", ExportRequest, ExportSummary, "Write Markdown files")
+EXPORT_SITE = Work("POST /v1/export/site", SiteRequest, ExportSummary, "Write a web site")
+EXPORT_BUNDLE = Work("POST /v1/export/bundle", BundleRequest, BundleWritten, "Write a file of records")

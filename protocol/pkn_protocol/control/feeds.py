@@ -6,6 +6,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.work import Work
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,3 +175,20 @@ class ServedFeed:
 @dataclass(frozen=True, slots=True)
 class ServedFeeds:
     feeds: tuple[ServedFeed, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class FeedRemoval:
+    entries: bool = False
+
+
+FEEDS = Route("GET /v1/feeds", NOTHING, Feeds, "List followed feeds")
+ADD_FEED = Route("POST /v1/feeds", AddFeedRequest, AddedFeeds, "Follow feeds", status=201, slow=True)
+FEEDS_AS_OPML = Route("GET /v1/feeds/opml", NOTHING, FeedList, "List followed feeds as OPML")
+REFRESH_FEEDS = Work("POST /v1/feeds/refresh", RefreshFeedsRequest, RefreshedFeeds, "Look for new entries")
+DOWNLOAD = Work("POST /v1/feeds/download", DownloadRequest, Download, "Download an enclosure")
+REMOVE_FEED = Route("DELETE /v1/feeds/{feed}", FeedRemoval, RemovedFeed, "Unfollow", parameters=FeedRemoval)
+EXPORT_FEED = Work("POST /v1/export/feed", ExportFeedRequest, ExportedFeed, "Write an Atom file")
+SERVED_FEEDS = Route("GET /v1/served-feeds", NOTHING, ServedFeeds, "List served feeds")
+SERVE_FEED = Route("POST /v1/served-feeds", FeedChoice, ServedFeed, "Serve items as a feed", status=201)
+STOP_FEED = Route("DELETE /v1/served-feeds/{number}", NOTHING, ServedFeed, "Stop serving a feed")

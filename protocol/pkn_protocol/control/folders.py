@@ -4,7 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pkn_protocol.control.work import FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem
+from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    GoneFile,
+    IgnoredFile,
+    ImportSummary,
+    LeftItem,
+    Work,
+)
 
 DEFAULT_REST_S = 60.0
 """Editors save while people think. Within a minute most people have finished the line."""
@@ -67,3 +76,8 @@ class FollowedFolder:
 @dataclass(frozen=True, slots=True)
 class FollowedFolders:
     folders: tuple[FollowedFolder, ...]
+
+
+FOLDERS = Route("GET /v1/folders", NOTHING, FollowedFolders, "List followed folders")
+FOLLOW = Work("POST /v1/folders", FollowRequest, ImportSummary, "Import a folder, then follow it")
+UNFOLLOW = Route("DELETE /v1/folders", UnfollowRequest, FollowedFolder, "Stop following a folder")

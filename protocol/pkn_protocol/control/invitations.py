@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.people import Person
+from pkn_protocol.control.routes import NOTHING, Route
 
 
 class InvitationState(StrEnum):
@@ -105,3 +106,11 @@ class Joins:
     """The oldest first; those that joined are no longer listed."""
 
     joins: tuple[Joining, ...]
+
+
+INVITATIONS = Route("GET /v1/invitations", NOTHING, Invitations, "List invitations made here")
+INVITE = Route("POST /v1/invitations", InviteRequest, Invitation, "Make an invitation", status=201)
+REMOVE_INVITATION = Route("DELETE /v1/invitations/{number}", NOTHING, Invitation, "Withdraw an invitation")
+JOINS = Route("GET /v1/joins", NOTHING, Joins, "List accepted invitations that have not joined yet")
+JOIN = Route("POST /v1/joins", JoinRequest, Joining, "Accept an invitation, and reply after the first try")
+GIVE_UP_JOIN = Route("DELETE /v1/joins/{number}", NOTHING, Joining, "Stop trying to join")

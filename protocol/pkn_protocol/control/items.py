@@ -7,10 +7,12 @@ from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.kinds import Kind, Trust
-from pkn_protocol.control.work import AttachmentOutcome, FormerReader
+from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.work import AttachmentOutcome, FormerReader, Work
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
+MOST_WAIT_MS = 600_000
 """Single ratings in a reply; `mean` and `count` are of all."""
 
 
@@ -321,3 +323,35 @@ class FetchSummary:
     complete: bool
     size: int
     here: int
+
+
+@dataclass(frozen=True, slots=True)
+class ShowOptions:
+    """`fetch`: ask peers for a missing text. `hidden`: include the user's hidden comments."""
+
+    fetch: bool = True
+    hidden: bool = True
+    timeout_ms: int = between(1, MOST_WAIT_MS, 5_000)
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Time for getting a content from peers."""
+
+    timeout_ms: int = between(1, MOST_WAIT_MS, 30_000)
+
+
+@dataclass(frozen=True, slots=True)
+class TagFilter:
+    author: str | None = None
+    limit: int = between(1, 10_000, 200)
+
+
+PUBLISH = Route("POST /v1/items", PublishRequest, Published, "Publish", status=201, large=True, slow=True)
+ITEM = Route("GET /v1/items/{item}", ShowOptions, ItemDetail, "Show an item with its text", slow=True)
+PAYLOAD = Route("GET /v1/items/{item}/payload", Wait, bytes, "Read the content, or a `Range` of it")
+FETCH = Work("POST /v1/items/{item}/fetch", Wait, FetchSummary, "Bring the content here", parameters=Wait)
+HISTORY = Route("GET /v1/items/{item}/history", NOTHING, History, "List the versions")
+EDIT = Route("PUT /v1/items/{item}", EditRequest, Published, "Write the next version", large=True, slow=True)
+RETRACT = Route("DELETE /v1/items/{item}", NOTHING, Retracted, "Retract an item, a comment or a share")
+TAGS = Route("GET /v1/tags", TagFilter, Tags, "List tags")

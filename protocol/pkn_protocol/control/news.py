@@ -7,6 +7,8 @@ from enum import StrEnum
 
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.routes import NOTHING, Route, Stream, between
+from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary
 
 DEFAULT_LINES = 100
@@ -152,3 +154,27 @@ class WatchMatch(ItemSummary):
     summary."""
 
     confirmed: bool
+
+
+@dataclass(frozen=True, slots=True)
+class NewsFilter:
+    limit: int = between(1, MOST_LINES, DEFAULT_LINES)
+    bundle: bool = True
+    circle: str | None = None
+
+
+NEWS = Route("GET /v1/news", NewsFilter, News, "List the news")
+FOLLOW_NEWS = Stream(
+    "GET /v1/news", NewsFilter, News, "Wait for news", {StreamEvent.NEWS: News}, switch="follow"
+)
+MARK_SEEN = Route("POST /v1/news/seen", SeenRequest, Seen, "Mark news as seen")
+WATCH = Stream[WatchRequest, WatchMatch, WatchMatch | int | None](
+    "POST /v1/watch",
+    WatchRequest,
+    WatchMatch,
+    "Wait for items that match",
+    {StreamEvent.WATCHING: NOTHING, StreamEvent.MATCH: WatchMatch, StreamEvent.MISSED: int},
+)
+WATCHES = Route("GET /v1/watches", NOTHING, Watches, "List saved questions")
+SAVE_WATCH = Route("PUT /v1/watches/{name}", WatchRequest, Watch, "Save a question", status=201)
+REMOVE_WATCH = Route("DELETE /v1/watches/{name}", NOTHING, Watch, "Remove a saved question")

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pkn_protocol.control.items import Published, Version
+from pkn_protocol.control.items import Published, Version, Wait
+from pkn_protocol.control.routes import NOTHING, Route
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,3 +68,19 @@ class Dropped:
     item: str
     versions: int
     warnings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison(Wait):
+    before: str | None = None
+    after: str | None = None
+
+
+MERGE = Route(
+    "POST /v1/items/{item}/merge", MergeRequest, Merged, "Merge", parameters=Wait, large=True, slow=True
+)
+CUT = Route(
+    "POST /v1/items/{item}/cut", CutRequest, Published, "Make a cutting", status=201, large=True, slow=True
+)
+CHANGES = Route("GET /v1/items/{item}/changes", Comparison, Changes, "Compare two versions", slow=True)
+DROP_HISTORY = Route("DELETE /v1/items/{item}/history", NOTHING, Dropped, "Delete old versions", slow=True)

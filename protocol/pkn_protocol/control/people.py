@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from pkn_protocol.control.kinds import Trust as Trust
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.status import Fetching
 
 
@@ -139,3 +140,16 @@ class TrustRequest:
 @dataclass(frozen=True, slots=True)
 class VouchRequest:
     withdraw: bool = False
+
+
+PEOPLE = Route("GET /v1/people", NOTHING, People, "List known people")
+PERSON = Route("GET /v1/people/{person}", NOTHING, Person, "Show a person")
+READABLE = Route("GET /v1/readable", NOTHING, Readable, "Count the items that a trusted person can read")
+TRUST = Route("POST /v1/people/{person}/trust", TrustRequest, Person, "Trust a person")
+UNTRUST = Route("POST /v1/people/{person}/untrust", NOTHING, Person, "Stop trusting a person")
+BLOCK = Route("POST /v1/people/{person}/block", NOTHING, Person, "Block a person")
+UNBLOCK = Route("POST /v1/people/{person}/unblock", NOTHING, Person, "End a block")
+VOUCH = Route("POST /v1/people/{person}/vouch", VouchRequest, Person, "Vouch for a person, or withdraw that")
+PEERS = Route("GET /v1/peers", NOTHING, Peers, "List known devices")
+PEER = Route("GET /v1/peers/{device}", NOTHING, Peer, "Show a known device")
+CONNECT = Route("POST /v1/peers/connect", ConnectRequest, Peer, "Dial an address, and reply once connected")

@@ -8,6 +8,8 @@ from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.routes import Stream, between
+from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary
 
 DEFAULT_HITS = 10
@@ -34,11 +36,11 @@ class QueryRequest:
     author: str | None = None
     kind: Kind | None = None
     since: int | None = None
-    limit: int = DEFAULT_HITS
+    limit: int = between(1, MOST_HITS, DEFAULT_HITS)
     scope: Scope = Scope.HORIZON
     explain: bool = False
     each: bool = False
-    timeout_ms: int = DEFAULT_TIMEOUT_MS
+    timeout_ms: int = between(1, MOST_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
     circle: str | None = None
 
 
@@ -117,3 +119,7 @@ class QueryResult:
     hits: tuple[Hit, ...]
     hint: str = ""
     did_you_mean: tuple[Suggestion, ...] = ()
+
+
+_EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}
+QUERY = Stream("POST /v1/query", QueryRequest, QueryResult, "Search the disk, then ask peers", _EVENTS)

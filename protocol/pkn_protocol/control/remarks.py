@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.routes import NOTHING, Route
+
 
 @dataclass(frozen=True, slots=True)
 class CommentRequest:
@@ -57,3 +59,12 @@ class Remark:
     readers: int | None = None
     warnings: tuple[str, ...] = ()
     unchanged: bool = False
+
+
+ADD_COMMENT = Route(
+    "POST /v1/items/{item}/comments", CommentRequest, Remark, "Comment or answer", status=201, large=True
+)
+RATE = Route("PUT /v1/items/{item}/rating", RatingRequest, Remark, "Rate an item")
+UNRATE = Route("DELETE /v1/items/{item}/rating", NOTHING, Remark, "Remove the user's rating")
+TAG = Route("POST /v1/items/{item}/tags", TagRequest, Remark, "Change the user's tags")
+SHARE = Route("POST /v1/items/{item}/share", ShareRequest, Remark, "Pass an item on", status=201, large=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.work import PlannedFile
 
 
@@ -34,3 +35,7 @@ class ResumeRequest:
     """With the `digest` of a review, the request is refused if the entries have changed since."""
 
     digest: str | None = None
+
+
+REVIEW = Route("GET /v1/review", NOTHING, Review, "List what waits after a restore or repair", slow=True)
+RESUME = Route("POST /v1/review", ResumeRequest, Review, "Resume sharing", slow=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,3 +192,25 @@ class BrowserAddress:
 class Stopping:
     stopping: bool
     pid: int
+
+
+@dataclass(frozen=True, slots=True)
+class LogFilter:
+    lines: int = between(0, 1_000, 100)
+    follow: bool = False
+
+
+STATUS = Route("GET /v1/status", NOTHING, Status, "Describe the daemon")
+ALERTS = Route("GET /v1/alerts", NOTHING, Alerts, "List all alerts, also those whose checks take long")
+IDENTITY = Route("GET /v1/identity", NOTHING, Identity, "Show the user's identity")
+RECOVERY_WORDS = Route(
+    "POST /v1/identity/recovery-words", RecoveryWordsRequest, RecoveryWords, "Show or confirm the words"
+)
+LOG = Stream[LogFilter, LogEntry, LogEntry]("GET /v1/log", LogFilter, LogEntry, "Read the log", {})
+SETTINGS = Route("GET /v1/config", NOTHING, Settings, "List the settings")
+SETTING = Route("GET /v1/config/{key}", NOTHING, Setting, "Show a setting")
+SET_SETTING = Route("PUT /v1/config/{key}", SettingRequest, Setting, "Change a setting")
+UNSET_SETTING = Route("DELETE /v1/config/{key}", NOTHING, Setting, "Put a setting back to its default")
+OPEN_BROWSER = Route("POST /v1/browser", NOTHING, BrowserAddress, "Serve the page, and let one browser in")
+CLOSE_BROWSER = Route("DELETE /v1/browser", NOTHING, BrowserAddress, "End the page, and forget all browsers")
+SHUT_DOWN = Route("POST /v1/shutdown", NOTHING, Stopping, "End the daemon")

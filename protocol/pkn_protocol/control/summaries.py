@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.routes import Route, between
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,10 +52,10 @@ class ListFilter:
     tags: tuple[str, ...] = ()
     author: str | None = None
     kind: Kind | None = None
-    since: int | None = None
+    since: int | None = between(0, 2**48, None)
     audience: str | None = None
     mine: bool = False
-    limit: int = 50
+    limit: int = between(1, 1_000, 50)
     cursor: str | None = None
     unanswered: bool = False
 
@@ -65,3 +66,6 @@ class ItemList:
 
     items: tuple[ItemSummary, ...]
     cursor: str | None = None
+
+
+ITEMS = Route("GET /v1/items", ListFilter, ItemList, "List items")

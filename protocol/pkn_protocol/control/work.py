@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
+
+from pkn_protocol.control.routes import Request, Result, Stream
+from pkn_protocol.control.stream import StreamEvent
 
 
 @dataclass(frozen=True, slots=True)
@@ -247,3 +251,24 @@ class VerifySummary:
     payloads: int
     bad: tuple[BadThing, ...] = ()
     gone: int = 0
+
+
+class Work(Stream[Request, Result, Progress | Result]):
+    """Route of a long work: progress, then its summary."""
+
+    def __init__(
+        self, line: str, request: type[Request], reply: type[Result], about: str, **options: Any
+    ) -> None:
+        super().__init__(
+            line,
+            request,
+            reply,
+            about,
+            {StreamEvent.PROGRESS: Progress, StreamEvent.SUMMARY: reply},
+            **options,
+        )
+
+
+IMPORT = Work("POST /v1/import", ImportRequest, ImportSummary, "Import files and folders", large=True)
+RETRACT_ALL = Work("POST /v1/retract", RetractRequest, RetractSummary, "Retract several items", large=True)
+VERIFY = Work("POST /v1/verify", VerifyRequest, VerifySummary, "Check records and contents")

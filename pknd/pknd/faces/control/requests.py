@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
-from typing import Any, NoReturn, TypeVar
+from dataclasses import Field, fields
+from typing import Any, NoReturn
 
 from aiohttp import web
 
 from pkn_protocol.control.codec import BadShape, Json, from_json
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.routes import Route, parameter_name
 from pknd.base.errors import DomainError
-from pknd.formats.capture.own_database import refuse_database
+from pknd.faces.control.checks import check
 
 # Everything but a text fits many times over.
 BODY_BYTES = 64 * 1024
@@ -20,25 +21,41 @@ TEXT_BODY_BYTES = 16 * 1024 * 1024
 # SQLite has no larger integers.
 _NUMBER_BITS = 63
 
-_Shape = TypeVar("_Shape")
+_FEWER_WORDS = "a question has at most 8,192 characters: use fewer words"
+_AS_FILE = "save a long text as a file and publish its path"
 
 
-async def read_shape(
-    request: web.Request,
-    shape: type[_Shape],
-    most_bytes: int = BODY_BYTES,
-    *,
-    shorter: str = "save a long text as a file and publish its path",
-) -> _Shape:
-    """Read the body of a request as a shape; an empty body is an empty object. `shorter` says what to do if
-    it is too large.
+async def read_arguments(route: Route[Any, Any], request: web.Request, *switches: str) -> list[Any]:
+    """Read the references, the parameters and the body, as far as the route has them.
 
     Raises:
-        DomainError: the body is too large, not JSON, or not of this shape.
+        DomainError: one of them is too large or has a wrong form.
     """
-    body = await _body(request, most_bytes, shorter)
+    arguments: list[Any] = [_reference(request.match_info[name]) for name in route.names]
+    known = {parameter_name(one): one for one in fields(route.parameters)} if route.parameters else {}
+    # The other routes have always ignored parameters, and released programs may send some.
+    if known or (route.method == "GET" and not route.names):
+        for name in request.query:
+            if name in switches:
+                _flag(name, request.query[name])
+            elif name not in known:
+                raise _bad(
+                    name, f"is unknown here; known are {', '.join(sorted([*known, *switches])) or 'none'}"
+                )
+    if known:
+        given = [(one, request.query.getall(name)) for name, one in known.items() if name in request.query]
+        arguments.append(_shape(route.parameters, {one.name: _parameter(one, texts) for one, texts in given}))
+    if route.body:
+        shorter = _FEWER_WORDS if hasattr(route.body, "query") else _AS_FILE
+        body = await _body(request, TEXT_BODY_BYTES if route.large else BODY_BYTES, shorter)
+        arguments.append(_shape(route.body, _parsed(body) if body else {}))
+        check(arguments[-1])
+    return arguments
+
+
+def _shape(shape: type, value: object) -> object:
     try:
-        return from_json(shape, _parsed(body) if body else {}, strict=True)
+        return from_json(shape, value, strict=True)
     except BadShape as error:
         raise DomainError(ErrorCode.BAD_REQUEST, str(error), "see docs/control-api.md") from None
 
@@ -48,11 +65,7 @@ async def _body(request: web.Request, most_bytes: int, shorter: str) -> bytes:
     async for chunk in request.content.iter_any():
         body += chunk
         if len(body) > most_bytes:
-            raise DomainError(
-                ErrorCode.TOO_LARGE,
-                f"the request has more than {most_bytes} bytes",
-                shorter,
-            )
+            raise DomainError(ErrorCode.TOO_LARGE, f"the request has more than {most_bytes} bytes", shorter)
     return bytes(body)
 
 
@@ -77,71 +90,42 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
-class Parameters:
-    """Parameters of a URL, each read by type; `done` refuses unknown ones.
-
-    All methods raise DomainError for a parameter of the wrong form.
-    """
-
-    def __init__(self, request: web.Request) -> None:
-        self._query = request.query
-        self._asked: set[str] = set()
-
-    def text(self, name: str) -> str | None:
-        self._asked.add(name)
-        values = self._query.getall(name, [])
-        if len(values) > 1:
-            raise _bad(name, "may be given once")
-        return values[0] if values else None
-
-    def texts(self, name: str) -> tuple[str, ...]:
-        self._asked.add(name)
-        return tuple(self._query.getall(name, []))
-
-    def number(self, name: str, *, least: int, most: int) -> int | None:
-        text = self.text(name)
-        if text is None:
-            return None
-        if not (text.isascii() and text.isdigit() and len(text) <= 16 and least <= int(text) <= most):
-            raise _bad(name, f"must be a whole number from {least} to {most}")
+def _parameter(field: Field[Any], texts: list[str]) -> object:
+    if field.default == ():
+        return texts
+    text, *more = texts
+    if more:
+        raise _bad(field.name, "may be given once")
+    if field.metadata:
+        least, most = field.metadata["minimum"], field.metadata["maximum"]
+        if not (_is_number(text) and least <= int(text) <= most):
+            raise _bad(field.name, f"must be a whole number from {least} to {most}")
         return int(text)
+    return _flag(field.name, text) if isinstance(field.default, bool) else text
 
-    def flag(self, name: str, *, default: bool) -> bool:
-        text = self.text(name)
-        if text is None:
-            return default
-        if text not in ("0", "1"):
-            raise _bad(name, "must be 0 or 1")
-        return text == "1"
 
-    def done(self) -> None:
-        for name in self._query:
-            if name not in self._asked:
-                raise _bad(name, f"is unknown here; known are {', '.join(sorted(self._asked)) or 'none'}")
+def _flag(name: str, text: str) -> bool:
+    if text not in ("0", "1"):
+        raise _bad(name, "must be 0 or 1")
+    return text == "1"
 
 
 def _bad(name: str, why: str) -> DomainError:
     return DomainError(ErrorCode.BAD_REQUEST, f"the parameter {name!r} {why}", "see docs/control-api.md")
 
 
-def reference(request: web.Request, name: str) -> str:
-    """Read a reference in the path, percent-decoded.
-
-    Raises:
-        DomainError: it is empty, too long, or has control characters.
-    """
-    text: Any = request.match_info[name]
+def _reference(text: str) -> str:
     if not text.strip() or len(text) > 600 or not text.isprintable():
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{text[:80]!r} is not a reference")
-    return str(text)
+    return text
 
 
-def check_path(path: str) -> None:
-    """Refuse a path that is not absolute: the daemon's working folder is not the user's.
+def number_of(what: str, reference: str) -> int:
+    """Read a reference that must be a number, or raise DomainError."""
+    if not _is_number(reference):
+        raise DomainError(ErrorCode.BAD_REFERENCE, f"{reference!r} is not the number of {what}")
+    return int(reference)
 
-    Raises:
-        DomainError: it is relative, cannot be a path, or is the database.
-    """
-    if not Path(path).is_absolute() or "\0" in path:
-        raise DomainError(ErrorCode.BAD_REQUEST, f"the path {path!r} is not absolute", "give the whole path")
-    refuse_database(Path(path))
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdigit() and len(text) <= 16

@@ -21,37 +21,18 @@ from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.services import Services
-from pknd.faces.control import (
-    browser,
-    circles,
-    daemon,
-    device_removal,
-    devices,
-    discovering,
-    exporting,
-    feeds,
-    folders,
-    identity,
-    invitations,
-    items,
-    news,
-    pages,
-    peers,
-    people,
-    query,
-    remarks,
-    review,
-    settings,
-    work,
-)
 from pknd.faces.control.acts import Acts
+from pknd.faces.control.bindings import bind_all
 from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
+from pknd.faces.control.router import Router
 from pknd.storage.home import Home
 
 _SOCKET_UMASK = 0o177
 _BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
+# Requests below these paths can give something to the user's readers.
+_SHARING = ("/v1/items", "/v1/comments", "/v1/import", "/v1/folders", "/v1/circles", "/v1/export/bundle")
 
 
 class SocketUnusable(DomainError):
@@ -135,39 +116,14 @@ def bind(path: Path) -> socket.socket:
 def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
     application = web.Application(middlewares=[own_user_only, errors_as_json], client_max_size=0)
     application.on_response_prepare.append(partial(_tell_problems, services))
-    application.add_routes(
-        [
-            *daemon.routes(services.status, services.log, services.lifecycle, streams),
-            *review.routes(services.review, acts),
-            *identity.routes(services.identity, acts),
-            *device_removal.routes(services.device_removal, acts),
-            *devices.routes(
-                services.devices, services.device_invitations, services.duplicates, acts, streams
-            ),
-            *settings.routes(services.config, acts),
-            *browser.routes(services.browser, acts),
-            *items.routes(services.items, acts, streams),
-            *pages.routes(services.pages, acts),
-            *remarks.routes(services.items, services.remarks, acts),
-            *work.routes(services.work, streams),
-            *folders.routes(services.folders, acts, streams),
-            *exporting.routes(services.exports, streams),
-            *query.routes(services.query, streams),
-            *discovering.routes(services.discovering),
-            *news.routes(services.news, acts, streams),
-            *feeds.routes(services.feeds, services.own_feeds, acts, streams),
-            *people.routes(services.people, acts),
-            *circles.routes(services.circles, acts),
-            *invitations.routes(services.invitations, services.joins, acts),
-            *peers.routes(services.peers),
-        ]
-    )
+    bind_all(Router(application, acts, streams), services)
     return application
 
 
 async def _tell_problems(services: Services, request: web.Request, response: web.StreamResponse) -> None:
     problems = [in_words(problem) for problem in services.problems()]
-    if review.may_share(request) and (warning := services.old_trust()):
+    may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING)
+    if may_share and (warning := services.old_trust()):
         problems.append(in_words(warning))
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)

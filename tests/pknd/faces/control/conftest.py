@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 
 import aiohttp
@@ -64,6 +63,9 @@ class ScriptedServices:
 
     def __init__(self, script: Script) -> None:
         self._script = script
+
+    def __getattr__(self, name: str) -> None:
+        """Let the server bind the routes that no test here calls."""
 
     async def status(self) -> Status:
         return Status(
@@ -203,7 +205,7 @@ def services(script: Script, home: Home) -> Services:
     return Services(
         review=every,
         status=every,
-        identity=cast(Any, SimpleNamespace()),
+        identity=every,
         items=every,
         pages=every,
         remarks=every,

@@ -1,0 +1,207 @@
+"""The service behind each route."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Awaitable
+from dataclasses import replace
+
+from aiohttp import web
+
+from pkn_protocol.control import (
+    bookmarks,
+    circles,
+    comments,
+    device_removal,
+    devices,
+    discovering,
+    exporting,
+    feeds,
+    folders,
+    invitations,
+    items,
+    news,
+    pages,
+    people,
+    query,
+    remarks,
+    review,
+    status,
+    summaries,
+    work,
+)
+from pknd.base.services import Services
+from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.control.requests import number_of, read_arguments
+from pknd.faces.control.router import Router
+from pknd.formats.capture.comments import without_comments
+
+
+def bind_all(router: Router, services: Services) -> None:
+    """Bind every route of the control API."""
+    for part in (_daemon, _items, _finding, _transfer, _people, _network):
+        part(router, services)
+
+
+def _daemon(router: Router, to: Services) -> None:
+    async def alerts() -> status.Alerts:
+        return status.Alerts(await to.status.alerts(thorough=True))
+
+    async def recovery_words(asked: status.RecoveryWordsRequest) -> status.RecoveryWords:
+        if asked.confirm:
+            await to.identity.remove_author_secret()
+            return status.RecoveryWords(None, True)
+        return status.RecoveryWords(await to.identity.recovery_words(), False)
+
+    async def open_browser() -> status.BrowserAddress:
+        return status.BrowserAddress(await to.browser.open())
+
+    async def close_browser() -> status.BrowserAddress:
+        await to.browser.shut()
+        return status.BrowserAddress(None)
+
+    async def shut_down() -> status.Stopping:
+        to.lifecycle.stop()
+        return status.Stopping(True, os.getpid())
+
+    bind = router.bind
+    bind(status.STATUS, to.status.status)
+    bind(status.ALERTS, alerts)
+    bind(status.IDENTITY, to.identity.identity)
+    bind(status.RECOVERY_WORDS, recovery_words)
+    bind(status.LOG, lambda asked: to.log.entries(lines=asked.lines, follow=asked.follow))
+    bind(status.SETTINGS, to.config.settings)
+    bind(status.SETTING, to.config.setting)
+    bind(status.SET_SETTING, lambda key, asked: to.config.set(key, asked.value))
+    bind(status.UNSET_SETTING, to.config.unset)
+    bind(status.OPEN_BROWSER, open_browser)
+    bind(status.CLOSE_BROWSER, close_browser)
+    router.bind_any(status.SHUT_DOWN, shut_down, whole=False)
+    bind(review.REVIEW, to.review.review)
+    bind(review.RESUME, lambda asked: to.review.resume(asked.digest))
+
+
+def _items(router: Router, to: Services) -> None:
+    async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
+        detail = await to.items.show(ref, fetch=asked.fetch, timeout_s=_seconds(asked), hidden=asked.hidden)
+        if asked.hidden:
+            return detail
+        shared = tuple(replace(one, text=without_comments(one.text)) for one in detail.comments)
+        return replace(detail, comments=shared, hidden_comments=())
+
+    async def payload(request: web.Request) -> web.StreamResponse:
+        ref, wait = await read_arguments(items.PAYLOAD, request)
+        first, last = byte_range(request)
+        content = await to.items.payload(ref, timeout_s=_seconds(wait), first=first, last=last, hidden=True)
+        return await send_content(request, content)
+
+    def merge(ref: str, wait: items.Wait, asked: pages.MergeRequest) -> Awaitable[pages.Merged]:
+        return to.pages.merge(ref, asked, timeout_s=_seconds(wait))
+
+    def changes(ref: str, asked: pages.Comparison) -> Awaitable[pages.Changes]:
+        return to.pages.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
+
+    bind = router.bind
+    bind(items.PUBLISH, to.items.publish)
+    bind(items.ITEM, show)
+    router.handle(items.PAYLOAD, payload)
+    bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
+    bind(items.HISTORY, to.items.history)
+    bind(items.EDIT, to.items.edit)
+    bind(items.RETRACT, to.items.retract)
+    bind(work.RETRACT_ALL, to.items.retract_all)
+    router.bind_any(pages.MERGE, merge, whole=True)
+    bind(pages.CUT, to.pages.cut)
+    bind(pages.CHANGES, changes)
+    bind(pages.DROP_HISTORY, to.pages.drop_old)
+    bind(comments.COMMENT, to.items.comment)
+    bind(remarks.ADD_COMMENT, to.remarks.comment)
+    bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value))
+    bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
+    bind(remarks.TAG, to.remarks.tag)
+    bind(remarks.SHARE, to.remarks.share)
+
+
+def _finding(router: Router, to: Services) -> None:
+    bind = router.bind
+    bind(summaries.ITEMS, to.items.listed)
+    bind(bookmarks.BOOKMARKS, to.items.bookmarks)
+    bind(items.TAGS, lambda asked: to.items.tags(author=asked.author, limit=asked.limit))
+    bind(query.QUERY, to.query.query)
+    router.bind_any(discovering.WHO, to.discovering.who, whole=False)
+    bind(discovering.RELATED, lambda ref, asked: to.discovering.related(ref, limit=asked.limit))
+    bind(news.NEWS, lambda asked: to.news.news(limit=asked.limit, bundled=asked.bundle, circle=asked.circle))
+    bind(
+        news.FOLLOW_NEWS,
+        lambda asked: to.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),
+    )
+    bind(news.MARK_SEEN, lambda asked: to.news.seen(asked.upto, asked.circle))
+    bind(news.WATCH, to.news.watch)
+    bind(news.WATCHES, to.news.watches)
+    bind(news.SAVE_WATCH, to.news.save)
+    bind(news.REMOVE_WATCH, to.news.remove)
+
+
+def _transfer(router: Router, to: Services) -> None:
+    bind = router.bind
+    bind(work.IMPORT, to.work.import_paths)
+    bind(work.VERIFY, to.work.verify)
+    bind(folders.FOLDERS, to.folders.listed)
+    bind(folders.FOLLOW, to.folders.follow)
+    bind(folders.UNFOLLOW, lambda asked: to.folders.unfollow(asked.path))
+    bind(exporting.EXPORT_MARKDOWN, to.exports.markdown)
+    bind(exporting.EXPORT_SITE, to.exports.site)
+    bind(exporting.EXPORT_BUNDLE, to.exports.bundle)
+    bind(feeds.FEEDS, to.feeds.feeds)
+    bind(feeds.ADD_FEED, to.feeds.add)
+    bind(feeds.FEEDS_AS_OPML, to.feeds.exported)
+    bind(feeds.REFRESH_FEEDS, to.feeds.refresh)
+    bind(feeds.DOWNLOAD, to.feeds.download)
+    bind(feeds.REMOVE_FEED, lambda ref, asked: to.feeds.remove(ref, entries=asked.entries))
+    bind(feeds.EXPORT_FEED, to.own_feeds.export)
+    bind(feeds.SERVED_FEEDS, to.own_feeds.served)
+    bind(feeds.SERVE_FEED, to.own_feeds.serve)
+    bind(feeds.STOP_FEED, lambda ref: to.own_feeds.stop(number_of("a served feed", ref)))
+
+
+def _people(router: Router, to: Services) -> None:
+    bind = router.bind
+    bind(people.PEOPLE, to.people.people)
+    bind(people.PERSON, to.people.person)
+    bind(people.READABLE, to.people.readable)
+    bind(people.TRUST, lambda ref, asked: to.people.trust(ref, petname=asked.petname))
+    bind(people.UNTRUST, to.people.untrust)
+    bind(people.BLOCK, to.people.block)
+    bind(people.UNBLOCK, to.people.unblock)
+    bind(people.VOUCH, lambda ref, asked: to.people.vouch(ref, withdraw=asked.withdraw))
+    bind(circles.CIRCLES, to.circles.circles)
+    bind(circles.CIRCLE, to.circles.circle)
+    bind(circles.NEW_CIRCLE, to.circles.new)
+    bind(circles.ADD_TO_CIRCLE, to.circles.add)
+    bind(circles.REMOVE_FROM_CIRCLE, to.circles.remove)
+    bind(circles.DELETE_CIRCLE, to.circles.delete)
+    bind(circles.LEAVE_CIRCLE, to.circles.leave)
+    bind(circles.JOIN_CIRCLE, to.circles.join)
+
+
+def _network(router: Router, to: Services) -> None:
+    bind = router.bind
+    bind(people.PEERS, to.peers.peers)
+    bind(people.PEER, to.peers.peer)
+    # A user who interrupts `pkn connect` wants the dialling to end.
+    router.bind_any(people.CONNECT, to.peers.connect, whole=False)
+    bind(devices.DEVICES, to.devices.devices)
+    bind(devices.INVITE_DEVICE, to.device_invitations.invite_device)
+    bind(devices.DUPLICATES, to.duplicates.duplicates)
+    bind(devices.RENAME_DEVICE, lambda ref, asked: to.devices.rename_device(ref, asked.name))
+    bind(device_removal.REMOVE_DEVICE, to.device_removal.remove_device)
+    bind(invitations.INVITATIONS, to.invitations.invitations)
+    bind(invitations.INVITE, to.invitations.invite)
+    bind(invitations.REMOVE_INVITATION, lambda ref: to.invitations.remove(number_of("an invitation", ref)))
+    bind(invitations.JOINS, to.joins.joins)
+    bind(invitations.JOIN, to.joins.join)
+    bind(invitations.GIVE_UP_JOIN, lambda ref: to.joins.give_up(number_of("an invitation", ref)))
+
+
+def _seconds(wait: items.Wait | items.ShowOptions) -> float:
+    return wait.timeout_ms / 1000
