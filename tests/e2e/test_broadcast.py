@@ -51,17 +51,19 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
         for one in daemons:
             for other, name in zip(daemons, PEOPLE, strict=True):
                 if one is not other:
-                    await one.people.trust(did_key(other.people.view.me), petname=name)
+                    await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
         for one, other in combinations(daemons, 2):
-            await other.network.dial("127.0.0.1", one.network.port)
+            await other.network.channel.dial("127.0.0.1", one.network.channel.port)
         for daemon in daemons:
             await until("a full mesh", lambda d=daemon: len(d.sync.peers()) == len(PEOPLE) - 1)  # type: ignore[misc]
-            for peer in daemon.sync.peers().values():
+            for peer in daemon.network.sync.peers().values():
                 async with asyncio.timeout(20):
                     await peer.in_step.wait()
         for number in range(NOTES):
             author = daemons[number % len(daemons)]
-            await author.items.publish(PublishRequest(text=f"# Note {number}\n\ntext", audience="public"))
+            await author.library.items.publish(
+                PublishRequest(text=f"# Note {number}\n\ntext", audience="public")
+            )
             await until("the note at all", lambda n=number: all(notes(p) == n + 1 for p in people))  # type: ignore[misc]
         # People write a few records about themselves meanwhile, which others replace soon.
         received = sum(record.kind == "note" for record in came)

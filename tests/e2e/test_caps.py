@@ -49,10 +49,10 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
     async with anna.running() as a:
 
         async def take(records: Sequence[Record]) -> None:
-            await a.sync.take_packed([one.block for one in records], bruno.author)
+            await a.network.sync.take_packed([one.block for one in records], bruno.author)
 
         await anna.config.set("max_disk", "16MiB")
-        await a.people.trust(did_key(bruno.author), petname="Bruno")
+        await a.social.people.trust(did_key(bruno.author), petname="Bruno")
         regretted = bruno.note("Regretted")
         await take([bruno.device_record(), regretted, bruno.note("Forged")])
         for _ in range(3):
@@ -66,10 +66,10 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
         await take([removal(bruno, bruno.device)])
         assert titles(anna) == set()
 
-        await a.people.block("Bruno")
+        await a.social.people.block("Bruno")
         await keep_up(anna, 366)
         assert sum(held(anna, bruno.author).values()) < 16_000
-        await a.people.unblock("Bruno")
+        await a.social.people.unblock("Bruno")
         await take([bruno.note("Forged")])
         assert titles(anna) == set()
 
@@ -98,20 +98,22 @@ async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_tru
         await bruno.env.store.write(retract_much)
         await anna.config.set("max_disk", "16MiB")
         await meet(anna, bruno)
-        await until("the pause", lambda: bool(a.sync.shares.paused) and not a.sync.progress().known)
-        connection = a.sync.peers()[keys.device]
+        await until(
+            "the pause", lambda: bool(a.network.sync.shares.paused) and not a.network.sync.progress().known
+        )
+        connection = a.network.sync.peers()[keys.device]
         await note(anna, "Still heard", "public")
         await until_titles({"Still heard"}, bruno)
         assert held(anna, keys.author)["retraction"] <= SMALL_CAP_BYTES
-        assert a.sync.records(keys.device)[0] < many + 100
+        assert a.network.sync.records(keys.device)[0] < many + 100
 
         await anna.config.unset("max_disk")
-        await a.people.trust(key(bruno), petname="Bruno")
+        await a.social.people.trust(key(bruno), petname="Bruno")
         await note(bruno, "Welcome", "public")
         await until_titles({"Still heard", "Welcome"}, anna)
-        assert a.sync.peers()[keys.device] is connection
+        assert a.network.sync.peers()[keys.device] is connection
 
-        await a.people.block("Bruno")
+        await a.social.people.block("Bruno")
         assert held(anna, keys.author).keys() == {"device", "profile"}
         assert rows(anna, "SELECT 1 FROM retracted") == set()
 
@@ -122,9 +124,9 @@ async def test_a_former_friends_flood_displaces_none_of_his_earlier_work(tmp_pat
     flood = [bruno.note("Flood", extra={"padding": os.urandom(12_000)}).block for _ in range(200)]
     async with anna.running() as a:
         await anna.config.set("max_disk", "20MiB")
-        await a.people.trust(did_key(bruno.author), petname="Bruno")
-        await a.sync.take_packed([bruno.device_record().block, early.block], bruno.author)
-        await a.people.untrust("Bruno")
-        await a.sync.take_packed(flood, bruno.author)
+        await a.social.people.trust(did_key(bruno.author), petname="Bruno")
+        await a.network.sync.take_packed([bruno.device_record().block, early.block], bruno.author)
+        await a.social.people.untrust("Bruno")
+        await a.network.sync.take_packed(flood, bruno.author)
         assert held(anna, bruno.author)["note"] <= 2 * 2**20
         assert rows(anna, "SELECT 1 FROM record WHERE id = ?", early.id)

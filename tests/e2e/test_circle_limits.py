@@ -34,16 +34,16 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
         await note(anna, "Before")
         await note(bruno, "His")
         await until_titles({"Before", "His"}, chiara)
-        epoch, members = await a.publisher.epoch("trusted"), {chiara.env.keys.author: 0}
+        epoch, members = await a.library.publisher.epoch("trusted"), {chiara.env.keys.author: 0}
         roster = seal_roster("mine", 0, members, owner=bruno.env.keys.author, epoch=epoch, nonce=bytes(24))
         [grant] = await bruno.env.store.write(
             lambda db: sign_grants(db, bruno.env, epoch, members, earlier=[], extra={ROSTER_FIELD: roster})
         )
-        assert (await c.sync.take_packed([grant.block], grant.author)).added
+        assert (await c.network.sync.take_packed([grant.block], grant.author)).added
         assert not await chiara.env.store.write(lambda db: take_rosters(db, chiara.env, [(grant, [epoch])]))
         await note(anna, "After")
         await until_titles({"Before", "His", "After"}, chiara)
-        assert not (await c.circles.circles()).circles
+        assert not (await c.social.circles.circles()).circles
 
 
 async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_path: Path) -> None:
@@ -53,21 +53,21 @@ async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_pa
         return PublishRequest(text=f"---\naudience: {audience}\n---\n# {title}\n", audience=asked)
 
     async with anna.running() as a, friend.running() as f:
-        await a.people.trust(key(friend), petname=None)
-        await f.people.trust(key(anna), petname="Anna")
+        await a.social.people.trust(key(friend), petname=None)
+        await f.social.people.trust(key(anna), petname="Anna")
         await meet(anna, friend)
-        await until("the name", lambda: a.people.view.petname(friend.env.keys.author) == "Family")
-        await f.circles.new("close", CircleRequest(("Anna",)))
-        await until("the circle", lambda: bool(a.people.view.circles))
+        await until("the name", lambda: a.social.people.view.petname(friend.env.keys.author) == "Family")
+        await f.social.circles.new("close", CircleRequest(("Anna",)))
+        await until("the circle", lambda: bool(a.social.people.view.circles))
         for audience in ("family", "family/close"):
-            old = await a.items.publish(saying(audience, "Old"))
+            old = await a.library.items.publish(saying(audience, "Old"))
             assert old.audience == "private"
             assert "kept private" in str(old.warnings)
 
-        await a.items.publish(saying("family", "Asked", "family"))
-        await a.items.publish(saying(key(friend), "By key"))
-        await a.people.trust("Family", petname="Family")
-        await a.items.publish(saying("family", "Chosen"))
+        await a.library.items.publish(saying("family", "Asked", "family"))
+        await a.library.items.publish(saying(key(friend), "By key"))
+        await a.social.people.trust("Family", petname="Family")
+        await a.library.items.publish(saying("family", "Chosen"))
         await until_titles({"Asked", "By key", "Chosen"}, friend)
 
 
@@ -77,12 +77,12 @@ async def test_removals_of_invented_devices_begin_few_epochs(tmp_path: Path) -> 
     async def epochs_after_removal(person: Person, number: int) -> int:
         device = DeviceId(Person(f"Invented {number}").device.public)
         [record] = removal_records(person.key, device, [], time=anna.now())
-        await a.sync.take_packed([record.block], person.author)
+        await a.network.sync.take_packed([record.block], person.author)
         return len(await anna.env.store.read(lambda db: epochs_of(db, anna.env.keys.author, "trusted")))
 
     async with anna.running() as a:
         for person in (bruno, chiara):
-            await a.people.trust(did_key(person.author), petname=None)
+            await a.social.people.trust(did_key(person.author), petname=None)
         assert [await epochs_after_removal(bruno, number) for number in range(8)] == [2, 3, 4, 5, 6, 6, 6, 6]
         assert await epochs_after_removal(chiara, 8) == 7
         later = partial(renew_circles, env=replace(anna.env, now=lambda: anna.now() + 31 * 86_400_000))
@@ -94,19 +94,19 @@ async def test_the_past_of_a_circle_has_nothing_of_a_deleted_one_of_its_name(tmp
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running() as a, bruno.running():
         await befriend(anna, bruno)
-        await a.circles.new("garden", CircleRequest())
+        await a.social.circles.new("garden", CircleRequest())
         await note(anna, "Old", "garden")
-        old = await a.publisher.epoch(*a.people.view.circles)
-        await a.circles.delete("garden")
-        await a.circles.new("garden", CircleRequest())
+        old = await a.library.publisher.epoch(*a.social.people.view.circles)
+        await a.social.circles.delete("garden")
+        await a.social.circles.new("garden", CircleRequest())
         await note(anna, "New", "garden")
-        circle = await a.circles.add("garden", CircleRequest(("Bruno",), past=True))
+        circle = await a.social.circles.add("garden", CircleRequest(("Bruno",), past=True))
         assert [one.past for one in circle.members] == [True]
         # Whoever has the key of an epoch opens the earlier keys in all of its grants.
-        new = await a.publisher.epoch(*a.people.view.circles)
+        new = await a.library.publisher.epoch(*a.social.people.view.circles)
         for grant in await anna.env.store.read(lambda db: list(of_kind(db, "grant"))):
             assert not {old, new} <= set(open_grant(grant.record, anna.env.keys.device_key))
         await until_titles({"New"}, bruno)
         assert old.tag not in keys_at(bruno)
         with pytest.raises(DomainError, match="already in"):
-            await a.circles.add("garden", CircleRequest(("Bruno",), past=True))
+            await a.social.circles.add("garden", CircleRequest(("Bruno",), past=True))

@@ -29,7 +29,8 @@ from tests.support.titles import titles
 
 async def news(daemon: Daemon, circle: str | None = None) -> set[str]:
     return {
-        line.item.title for line in (await daemon.news.news(limit=20, bundled=False, circle=circle)).lines
+        line.item.title
+        for line in (await daemon.library.news.news(limit=20, bundled=False, circle=circle)).lines
     }
 
 
@@ -38,23 +39,23 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
     async with anna.running() as a, bruno.running() as b, chiara.running() as c:
         await befriend(anna, bruno)
         await befriend(anna, chiara)
-        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
         await note(anna, "Early", "garden")
-        await a.circles.add("garden", CircleRequest(("Chiara",)))
+        await a.social.circles.add("garden", CircleRequest(("Chiara",)))
         await note(anna, "Later", "garden")
         await until_titles({"Later"}, chiara)
-        await a.circles.add("garden", CircleRequest(("Chiara",), past=True))
+        await a.social.circles.add("garden", CircleRequest(("Chiara",), past=True))
         await until_titles({"Early", "Later"}, bruno, chiara)
         own = await note(bruno, "Weeds", "garden")
         await until_titles({"Early", "Later", "Weeds"}, anna, chiara)
 
-        [garden] = a.people.view.circles
-        old_key = await b.publisher.epoch(garden)
-        await a.circles.remove("garden", CircleRequest(("Bruno",)))
+        [garden] = a.social.people.view.circles
+        old_key = await b.library.publisher.epoch(garden)
+        await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await note(anna, "Without him", "garden")
-        await until("Bruno to learn it", lambda: not b.people.view.circles)
+        await until("Bruno to learn it", lambda: not b.social.people.view.circles)
         await until("the note", lambda: "Without him" in titles(chiara))
-        assert (await a.publisher.epoch(garden)).tag not in keys_at(bruno)
+        assert (await a.library.publisher.epoch(garden)).tag not in keys_at(bruno)
         with pytest.raises(DomainError, match="no audience"):
             await note(bruno, "Still here", "garden")
         keys = bruno.env.keys
@@ -66,24 +67,24 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
             body=Item("Late"),
             audience=garden,
         )
-        for epoch in (old_key, await b.publisher.epoch("trusted")):
+        for epoch in (old_key, await b.library.publisher.epoch("trusted")):
             sealed = seal_record(late, epoch=epoch, key=keys.device_key, nonce=bytes(24))
-            assert list((await a.sync.take_packed([sealed.block], keys.author)).refused) == [
+            assert list((await a.network.sync.take_packed([sealed.block], keys.author)).refused) == [
                 "not of this circle"
             ]
-        await b.items.retract(own)
+        await b.library.items.retract(own)
         assert titles(bruno) == {"Early", "Later"}
 
-        await a.circles.add("garden", CircleRequest(("Bruno",)))
-        await until("Bruno to be back", lambda: bool(b.people.view.circles))
-        await a.people.block("Bruno")
-        assert [one.name for one in (await a.circles.circle("garden")).members] == ["Chiara"]
+        await a.social.circles.add("garden", CircleRequest(("Bruno",)))
+        await until("Bruno to be back", lambda: bool(b.social.people.view.circles))
+        await a.social.people.block("Bruno")
+        assert [one.name for one in (await a.social.circles.circle("garden")).members] == ["Chiara"]
         with pytest.raises(DomainError, match="already have a circle"):
-            await a.circles.new("Garden", CircleRequest())
+            await a.social.circles.new("Garden", CircleRequest())
         with pytest.raises(DomainError, match="remove yourself"):
-            await a.circles.remove("garden", CircleRequest(("me",)))
-        await a.circles.delete("garden")
-        await until("Chiara to learn it", lambda: not c.people.view.circles)
+            await a.social.circles.remove("garden", CircleRequest(("me",)))
+        await a.social.circles.delete("garden")
+        await until("Chiara to learn it", lambda: not c.social.people.view.circles)
 
 
 async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(tmp_path: Path) -> None:
@@ -91,32 +92,32 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
     async with anna.running() as a, bruno.running() as b, chiara.running() as c:
         await befriend(anna, bruno)
         await befriend(anna, chiara)
-        await a.circles.new("garden", CircleRequest(("Bruno", "Chiara")))
-        await until("the circle", lambda: bool(b.people.view.circles))
+        await a.social.circles.new("garden", CircleRequest(("Bruno", "Chiara")))
+        await until("the circle", lambda: bool(b.social.people.view.circles))
         inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
         await until_so("both news", lambda: news(c), {"Inside", "Outside"})
-        updates = [one async for one in c.queries.query(QueryRequest("text", circle="garden"))]
+        updates = [one async for one in c.library.queries.query(QueryRequest("text", circle="garden"))]
         assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
         assert await news(c, "garden") == {"Inside"}
-        await c.news.seen((await c.news.news(limit=20, bundled=False)).upto, "garden")
+        await c.library.news.seen((await c.library.news.news(limit=20, bundled=False)).upto, "garden")
         assert await news(c) == {"Outside"}
 
-        await c.remarks.rate(inside, 5)
-        assert (await c.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
+        await c.library.remarks.rate(inside, 5)
+        assert (await c.library.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
         await until_so("rating and share", lambda: news(b, "garden"), {"Inside", "Outside"})
-        assert (await b.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
-        await c.remarks.comment(inside, CommentRequest("Well said."))
+        assert (await b.library.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
+        await c.library.remarks.comment(inside, CommentRequest("Well said."))
         await until("the comment", lambda: bool(comments(bruno)))
-        assert len(unfolded((await b.items.show(inside, fetch=False, timeout_s=1)).comments)) == 1
+        assert len(unfolded((await b.library.items.show(inside, fetch=False, timeout_s=1)).comments)) == 1
 
-        page = await b.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
+        page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
         await until_titles({"Inside", "Outside", "Plan"}, chiara)
         assert (
-            await c.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+            await c.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
         ).audience == "garden"
         await until_titles({"Inside", "Outside", "Our plan"}, anna, bruno, chiara)
         await note(anna, "For friends")
-        feed = await FeedWriter(anna.env, a.people, a.items, a.queries).choose(
+        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.library.queries).choose(
             FeedChoice(audience="Garden", everybody=True)
         )
         assert {one.title for one in feed.items} == {"Inside", "Outside", "Our plan"}
@@ -128,9 +129,9 @@ async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
     async with bruno.running() as b:
         async with anna.running() as a:
             await befriend(anna, bruno)
-            await a.circles.new("garden", CircleRequest(("Bruno",)))
-            await b.circles.new("choir", CircleRequest(("Anna",)))
-            await until("both circles", lambda: len(a.people.view.circles) == 2)
+            await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+            await b.social.circles.new("choir", CircleRequest(("Anna",)))
+            await until("both circles", lambda: len(a.social.people.view.circles) == 2)
             for audience in written:
                 await note(bruno if audience == "Anna" else anna, audience, audience)
             await until_titles(written, bruno)
@@ -139,7 +140,7 @@ async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
         async with again.running() as a:
             await dial(a, b)
             await until_titles(written, again)
-            assert [(one.name, one.mine) for one in (await a.circles.circles()).circles] == [
+            assert [(one.name, one.mine) for one in (await a.social.circles.circles()).circles] == [
                 ("choir", False),
                 ("garden", True),
             ]
@@ -152,7 +153,7 @@ async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_pat
     async with anna.running() as a, other.running():
         await befriend(anna, other)
         await note(anna, "For one", "Public")
-        [item] = (await a.items.listed(ListFilter())).items
+        [item] = (await a.library.items.listed(ListFilter())).items
         assert item.audience.startswith("did:key:")
 
 
@@ -164,16 +165,18 @@ async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_pa
 
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
-        await b.circles.new("family", CircleRequest(("Anna",)))
-        await until("the circle", lambda: bool(a.people.view.circles))
+        await b.social.circles.new("family", CircleRequest(("Anna",)))
+        await until("the circle", lambda: bool(a.social.people.view.circles))
         for asked in (None, "trusted"):
-            old = await a.items.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
+            old = await a.library.items.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
             assert old.audience == "private"
             assert "write audience: Bruno/family" in str(old.warnings)
 
-        await a.items.publish(PublishRequest(text=saying("bruno/family", "Named")))
-        sent = await a.items.publish(PublishRequest(text=saying("family", "Asked"), audience="family"))
-        await a.items.edit(sent.id, EditRequest(text=saying("family", "Edited")))
-        await a.circles.join("family")
-        await a.items.publish(PublishRequest(text=saying("family", "Joined")))
+        await a.library.items.publish(PublishRequest(text=saying("bruno/family", "Named")))
+        sent = await a.library.items.publish(
+            PublishRequest(text=saying("family", "Asked"), audience="family")
+        )
+        await a.library.items.edit(sent.id, EditRequest(text=saying("family", "Edited")))
+        await a.social.circles.join("family")
+        await a.library.items.publish(PublishRequest(text=saying("family", "Joined")))
         await until_titles({"Named", "Edited", "Joined"}, bruno)

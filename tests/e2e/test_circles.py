@@ -33,39 +33,39 @@ async def test_all_members_write_and_read_while_the_owner_sleeps_and_nobody_else
         tap.listen(o)
         async with anna.running() as a:
             for other in (b, c, d, e, o):
-                await other.people.trust(key(a), petname="Anna")
+                await other.social.people.trust(key(a), petname="Anna")
             # The outsider is a friend of the owner, and of one member.
-            await a.people.trust(key(o), petname="Olga")
-            await b.people.trust(key(o), petname="Olga")
+            await a.social.people.trust(key(o), petname="Olga")
+            await b.social.people.trust(key(o), petname="Olga")
             # Emma gets the keys from other members.
             for one, other in ((b, a), (c, a), (d, a), (b, c), (c, d), (d, e), (e, b)):
                 await dial(one, other)
             for other in (a, b, c, d):
                 await dial(o, other)
             await in_step(a, peers=4)
-            made = await a.circles.new("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
+            made = await a.social.circles.new("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
             assert len(made.members) == 4
             note = PublishRequest(text="# Ledger\n\nwalnut", tags=("herbarium",), audience="garden")
-            await a.items.publish(note)
+            await a.library.items.publish(note)
             await until_held("Ledger", *members)
 
-        cellar = await b.items.publish(PublishRequest(text="# Cellar\n\nzinnia", audience="garden"))
+        cellar = await b.library.items.publish(PublishRequest(text="# Cellar\n\nzinnia", audience="garden"))
         await until_held("Cellar", *members)
-        await e.remarks.comment(cellar.id, CommentRequest("juniper beside it"))
+        await e.library.remarks.comment(cellar.id, CommentRequest("juniper beside it"))
         for person in members:
             await until(
                 f"the comment at {person.name}'s",
                 lambda person=person: "juniper beside it" in comments(person),  # type: ignore[misc]
             )
-        shown = await e.items.show(cellar.id, fetch=True, timeout_s=20)
+        shown = await e.library.items.show(cellar.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert "zinnia" in shown.text
         assert shown.audience == "garden"
-        [known] = (await e.circles.circles()).circles
+        [known] = (await e.social.circles.circles()).circles
         assert (known.name, known.mine, len(known.members)) == ("garden", False, 4)
 
         assert titles(olga) == set()
-        for words in (*WORDS, bytes(e.people.view.me), bytes(emma.env.keys.device)):
+        for words in (*WORDS, bytes(e.social.people.view.me), bytes(emma.env.keys.device)):
             assert on_disk(emma, words), words
             assert not tap.came(words), words
             assert not on_disk(olga, words), words

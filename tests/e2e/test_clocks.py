@@ -19,20 +19,22 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
     wrong, right = Inside("Wrong", tmp_path), Inside("Right", tmp_path)
     wrong.offset = off
     async with wrong.running() as here, right.running() as there:
-        await here.people.trust(did_key(there.people.view.me), petname="Right")
-        await there.people.trust(did_key(here.people.view.me), petname="Wrong")
-        await here.network.dial("127.0.0.1", there.network.port)
-        published = await here.items.publish(PublishRequest(text="# Tides\n\nTwelfths."))
+        await here.social.people.trust(did_key(there.social.people.view.me), petname="Right")
+        await there.social.people.trust(did_key(here.social.people.view.me), petname="Wrong")
+        await here.network.channel.dial("127.0.0.1", there.network.channel.port)
+        published = await here.library.items.publish(PublishRequest(text="# Tides\n\nTwelfths."))
         assert any("3 h 0 min" in warning and "clock" in warning for warning in published.warnings)
-        private = await here.items.publish(PublishRequest(text="# Diary\n\nMine.", audience="private"))
+        private = await here.library.items.publish(
+            PublishRequest(text="# Diary\n\nMine.", audience="private")
+        )
         assert private.warnings == ()
-        await until("the other side to notice", lambda: there.clocks.off_ms() is not None)
-        assert (here.clocks.off_ms() or 0) * off > 0 > (there.clocks.off_ms() or 0) * off
+        await until("the other side to notice", lambda: there.network.clocks.off_ms() is not None)
+        assert (here.network.clocks.off_ms() or 0) * off > 0 > (there.network.clocks.off_ms() or 0) * off
         for daemon, other in ((here, right), (there, wrong)):
-            assert list(daemon.network.links) == [other.env.keys.device]
-            assert daemon.conduct.refusal(other.env.keys.device) is None
+            assert list(daemon.network.channel.links) == [other.env.keys.device]
+            assert daemon.network.conduct.refusal(other.env.keys.device) is None
         # The clock is set right: what was written before is not hidden, and there is nothing left to tell.
         wrong.offset = 0
-        assert here.clocks.off_ms() is None
-        listed = await here.items.listed(ListFilter())
+        assert here.network.clocks.off_ms() is None
+        listed = await here.library.items.listed(ListFilter())
         assert {item.title for item in listed.items} == {"Tides", "Diary"}

@@ -75,22 +75,25 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
 
     async with ann.running() as a, ben.running() as b:
         for one, other in ((a, b), (b, a)):
-            await one.people.trust(did_key(other.people.view.me), petname="friend")
+            await one.social.people.trust(did_key(other.social.people.view.me), petname="friend")
         published: set[str] = set()
         for number in range(8):
             await asyncio.gather(
-                a.network.dial("127.0.0.1", b.network.port), b.network.dial("127.0.0.1", a.network.port)
+                a.network.channel.dial("127.0.0.1", b.network.channel.port),
+                b.network.channel.dial("127.0.0.1", a.network.channel.port),
             )
-            await until("one at both", lambda: len(a.network.links) == len(b.network.links) == 1)
-            [[at_ann], [at_ben]] = ([*daemon.network.links.values()] for daemon in (a, b))
+            await until(
+                "one at both", lambda: len(a.network.channel.links) == len(b.network.channel.links) == 1
+            )
+            [[at_ann], [at_ben]] = ([*daemon.network.channel.links.values()] for daemon in (a, b))
             assert at_ann.peer.transcript == at_ben.peer.transcript
             assert at_ann.outbound is not at_ben.outbound
             for daemon, name in ((a, f"Ann {number}"), (b, f"Ben {number}")):
-                await daemon.items.publish(PublishRequest(text=f"# {name}\n\ntext"))
+                await daemon.library.items.publish(PublishRequest(text=f"# {name}\n\ntext"))
                 published.add(name)
             for daemon in (a, b):
                 await until_so("what both published", lambda d=daemon: listed_titles(d), published)  # type: ignore[misc]
-            assert [*a.network.links.values()] == [at_ann]
+            assert [*a.network.channel.links.values()] == [at_ann]
             await at_ann.close(CloseCode.GOING_AWAY, "once more")
             await at_ann.wait_over()
             await at_ben.wait_over()

@@ -63,16 +63,16 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
     async with desk.running() as a, bruno.running() as b:
         tap.listen(b)
         await befriend(desk, bruno)
-        await a.people.block(somebody(1))
-        await a.circles.new("garden", CircleRequest(("Bruno",)))
-        await a.circles.new("former", CircleRequest(()))
-        await a.news.save("nuts", WatchRequest("walnut"))
+        await a.social.people.block(somebody(1))
+        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.new("former", CircleRequest(()))
+        await a.library.news.save("nuts", WatchRequest("walnut"))
         await desk.config.set("lang", "de")
         await desk.config.set("max_disk", "1 GiB")
         audiences = ("public", "trusted", "private", "garden", "former", "Bruno")
         for audience in audiences:
             await write(desk, f"For {audience}", audience)
-        await a.circles.delete("former")
+        await a.social.circles.delete("former")
         await write(bruno, "By Bruno")
         await join(laptop, desk)
         async with laptop.running() as second:
@@ -80,22 +80,24 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
             assert opinions(laptop) == {"Bruno": "trusted", None: "blocked"}
             assert watches(laptop) == {"nuts": "walnut"}
             assert (laptop.config.config.lang, laptop.config.config.max_disk) == ("de", None)
-            assert await second.recovery.recovered() is None
-            assert len((await a.people.people()).people) == 3
-            await until("the friend's machine", lambda: second.network.is_connected(bruno.env.keys.device))
-            await until("the circle", lambda: bool(second.people.view.circles))
+            assert await second.social.recovery.recovered() is None
+            assert len((await a.social.people.people()).people) == 3
+            await until(
+                "the friend's machine", lambda: second.network.channel.is_connected(bruno.env.keys.device)
+            )
+            await until("the circle", lambda: bool(second.social.people.view.circles))
 
             for audience in ("private", "trusted", "garden", "Bruno"):
                 await write(laptop, f"More {audience}", audience)
-            await second.news.remove("nuts")
+            await second.library.news.remove("nuts")
             await laptop.config.unset("lang")
-            await second.devices.rename_device("this", "zinnia")
+            await second.network.devices.rename_device("this", "zinnia")
             await until_read(desk, "More private", "More trusted", "More garden", "More Bruno")
             await until_read(bruno, "More trusted", "More garden", "More Bruno")
             await until_same_state(desk, laptop)
             await until("the default", lambda: desk.config.config.lang == "en")
             assert watches(desk) == {}
-            assert (await a.devices.devices()).devices[1].name == "zinnia"
+            assert (await a.network.devices.devices()).devices[1].name == "zinnia"
             private = [one.key for one in desk.env.store.read_now(epochs) if one.circle == "private"]
             assert len(private) == 2
     for secret in (b"walnut", b"zinnia", *(one.tag for one in private), *(one.secret for one in private)):
@@ -114,20 +116,20 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
             await until_read(laptop, "Diary", "Old")
     desk.offset = 10 * DAY
     async with desk.running() as a:
-        await a.people.untrust("Bruno")
-        await a.people.trust(somebody(1), petname="Max")
-        await a.news.save("birds", WatchRequest("swift"))
-        await a.news.save("same", WatchRequest("oak"))
-        await a.items.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
-        await a.items.retract(old)
+        await a.social.people.untrust("Bruno")
+        await a.social.people.trust(somebody(1), petname="Max")
+        await a.library.news.save("birds", WatchRequest("swift"))
+        await a.library.news.save("same", WatchRequest("oak"))
+        await a.library.items.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
+        await a.library.items.retract(old)
         await write(desk, "After the quarrel")
     laptop.offset = 20 * DAY
     async with laptop.running() as second:
-        await second.people.trust("Bruno", petname="Bru")
-        await second.people.trust(somebody(2), petname="Max")
-        await second.news.save("birds", WatchRequest("heron"))
-        await second.news.save("same", WatchRequest("oak"))
-        await second.items.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
+        await second.social.people.trust("Bruno", petname="Bru")
+        await second.social.people.trust(somebody(2), petname="Max")
+        await second.library.news.save("birds", WatchRequest("heron"))
+        await second.library.news.save("same", WatchRequest("oak"))
+        await second.library.items.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
         await write(laptop, "On the way")
     desk.offset = laptop.offset = bruno.offset = 40 * DAY
     people = {"Bru": "none", **{f"Max {somebody(n)[-4:]}": "trusted" for n in (1, 2)}}
@@ -152,7 +154,7 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
 
 
 async def versions(machine: Inside, item: str) -> int:
-    return len((await machine.daemon.items.history(item)).versions)
+    return len((await machine.daemon.library.items.history(item)).versions)
 
 
 async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_never_meet(
@@ -163,11 +165,11 @@ async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_
     async with bruno.running():
         async with desk.running() as a:
             await befriend(desk, bruno)
-            await a.people.trust(somebody(1), petname="Max")
+            await a.social.people.trust(somebody(1), petname="Max")
             await join(laptop, desk)
             async with laptop.running():
                 await until_same_state(desk, laptop)
-            await a.people.untrust("Max")
+            await a.social.people.untrust("Max")
             await write(desk, "Under a new key")
             await until_read(bruno, "Under a new key")
             await until_remembered(desk, bruno)
@@ -181,8 +183,8 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
     desk, restored = Inside("Anna", tmp_path), Inside("Anna", tmp_path / "restored")
     laptop = another_machine(desk)
     async with desk.running() as a:
-        await a.people.trust(somebody(1), petname="Max")
-        await a.news.save("nuts", WatchRequest("walnut"))
+        await a.social.people.trust(somebody(1), petname="Max")
+        await a.library.news.save("nuts", WatchRequest("walnut"))
         await desk.config.set("default_audience", "public")
         if age == "after the join":
             await join(laptop, desk)
@@ -192,9 +194,9 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
             await join(laptop, desk)
         async with laptop.running():
             await meet(laptop, desk)
-            await a.people.untrust("Max")
-            await a.people.trust(somebody(2), petname="Nora")
-            await a.news.remove("nuts")
+            await a.social.people.untrust("Max")
+            await a.social.people.trust(somebody(2), petname="Nora")
+            await a.library.news.remove("nuts")
             await desk.config.set("default_audience", "private")
             await write(desk, "Since the backup")
             await until_read(laptop, "Since the backup")
@@ -222,7 +224,7 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
                 for one, title in ((desk, "First"), (copy, "Second")):
                     await write(one, title)
                     await write(one, f"{title} secret", "private")
-                await copy.daemon.people.trust(somebody(1), petname="Max")
+                await copy.daemon.social.people.trust(somebody(1), petname="Max")
                 await until(
                     "both", lambda: all({"First", "Second"} <= titles(one) for one in (bruno, desk, copy))
                 )
@@ -244,16 +246,18 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
         await join(laptop, desk)
         await join(third, desk)
         async with laptop.running() as stolen, third.running():
-            await stolen.people.trust(somebody(1), petname="Nora")
+            await stolen.social.people.trust(somebody(1), petname="Nora")
             await write(laptop, "Before", "private")
             await until_read(desk, "Before")
             await until_same_state(desk, laptop, third)
-        await a.device_removal.remove_device(laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True))
-        await a.news.save("nuts", WatchRequest("walnut"))
+        await a.network.device_removal.remove_device(
+            laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
+        )
+        await a.library.news.save("nuts", WatchRequest("walnut"))
         await write(desk, "After", "private")
     async with laptop.running() as stolen, third.running():
         await meet(laptop, third)
-        await stolen.people.trust(somebody(2), petname="Mallory")
+        await stolen.social.people.trust(somebody(2), petname="Mallory")
         await laptop.config.set("default_audience", "public")
         await until("the thief's wish", lambda: third.config.config.default_audience == "public")
         async with desk.running():

@@ -31,12 +31,14 @@ def vaults(folder: Path, **texts: str) -> tuple[Path, Path]:
 
 
 async def bring_in(machine: Inside, folder: Path) -> None:
-    async for _ in machine.daemon.work.import_paths(ImportRequest((str(folder),))):
+    async for _ in machine.daemon.transfer.work.import_paths(ImportRequest((str(folder),))):
         pass
 
 
 async def duplicates(machine: Inside, *, retract: bool) -> Duplicates:
-    *_, found = [step async for step in machine.daemon.duplicates.duplicates(DuplicatesRequest(retract))]
+    *_, found = [
+        step async for step in machine.daemon.library.duplicates.duplicates(DuplicatesRequest(retract))
+    ]
     assert isinstance(found, Duplicates)
     return found
 
@@ -48,21 +50,21 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
         async with bruno.running(), chiara.running():
             await befriend(desk, bruno)
             await befriend(desk, chiara)
-            await a.circles.new("garden", CircleRequest(("Bruno",)))
+            await a.social.circles.new("garden", CircleRequest(("Bruno",)))
             await write(desk, "Spring", "garden")
             await until_read(bruno, "Spring")
         await join(laptop, desk)
         async with laptop.running():
             await until_read(laptop, "Spring")
-        await a.circles.remove("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await write(desk, "Summer", "garden")
     async with laptop.running() as second:
-        await second.circles.add("garden", CircleRequest(("Chiara",), past=True))
+        await second.social.circles.add("garden", CircleRequest(("Chiara",), past=True))
         async with desk.running(), bruno.running(), chiara.running():
             await meet(desk, laptop)
 
             def is_merged(machine: Inside) -> bool:
-                return [one.members for one in machine.daemon.people.view.circles.values()] == [
+                return [one.members for one in machine.daemon.social.people.view.circles.values()] == [
                     {chiara.env.keys.author}
                 ]
 
@@ -73,8 +75,8 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
                 await write(machine, title, "garden")
             for one in (desk, laptop, chiara):
                 await until_read(one, "Spring", "Summer", "Autumn", "Winter")
-            await until("the farewell", lambda: not bruno.daemon.people.view.circles)
-            [circle] = second.people.view.circles.values()
+            await until("the farewell", lambda: not bruno.daemon.social.people.view.circles)
+            [circle] = second.social.people.view.circles.values()
             assert titles(bruno) == {"Spring"} and len(keys_at(bruno) & circle.epochs.keys()) == 1
             assert len(circle.epochs) <= 6
 
@@ -121,8 +123,8 @@ async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp
             items = {
                 Path(one.path).stem: one.item for one in (await duplicates(laptop, retract=False)).duplicates
             }
-            await second.remarks.comment(items["Elm"], CommentRequest("Rare now."))
-            await second.items.edit(items["Fir"], EditRequest(text="# Fir\n\nThin.\n"))
+            await second.library.remarks.comment(items["Elm"], CommentRequest("Rare now."))
+            await second.library.items.edit(items["Fir"], EditRequest(text="# Fir\n\nThin.\n"))
             assert (await duplicates(desk, retract=True)).retracted == 0
             found = await duplicates(laptop, retract=True)
             assert {Path(one.path).stem for one in found.duplicates if not one.kept} == {"Oak", "Ash"}
@@ -141,7 +143,7 @@ async def test_own_contents_do_not_count_against_the_room_for_others(tmp_path: P
         await join(laptop, desk)
         async with laptop.running():
             await laptop.config.set("max_disk", "16 MiB")
-            await a.items.publish(
+            await a.library.items.publish(
                 PublishRequest(str(tmp_path / "film.bin"), title="Film", audience="private")
             )
             await until_read(laptop, "Film")

@@ -27,11 +27,11 @@ MINUTE = 60_000
 async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path) -> None:
     ann, near, stranger = Inside("Ann", tmp_path), Liar("near"), Liar("stranger")
     async with ann.running() as daemon, linked(near, daemon), linked(stranger, daemon) as link:
-        await daemon.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
-        await daemon.people.trust(did_key(near.party.author), petname="near")
+        await daemon.library.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
+        await daemon.social.people.trust(did_key(near.party.author), petname="near")
         assert len(await asked(link, number=1)) == 1
         assert near.asked == []
-        await daemon.people.trust(did_key(stranger.party.author), petname="no stranger")
+        await daemon.social.people.trust(did_key(stranger.party.author), petname="no stranger")
         assert len(await asked(link, number=2)) == 1
         assert [question.query_id for question in near.asked] == [bytes([2]) * 16]
 
@@ -47,7 +47,7 @@ async def test_who_is_silent_does_not_hold_what_others_behind_a_forwarder_know(t
         linked(silent, daemon),
     ):
         for one in others:
-            await daemon.people.trust(did_key(one.party.author), petname=one.party.name)
+            await daemon.social.people.trust(did_key(one.party.author), petname=one.party.name)
         knowing.records = [knowing.note("Turbulence there", time=ann.now() - 60)]
         silent.party.answer = never
         async with asyncio.timeout(20):
@@ -61,7 +61,7 @@ async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold
     ann, near, prompt = Inside("Ann", tmp_path), Liar("near"), Liar("prompt")
     async with ann.running() as daemon, linked(near, daemon) as link, linked(prompt, daemon):
         for one in (near, prompt):
-            await daemon.people.trust(did_key(one.party.author), petname=one.party.name)
+            await daemon.social.people.trust(did_key(one.party.author), petname=one.party.name)
         payload = Payload("text/plain", 5000, raw_cid(b"what nobody gives away"))
         note = near.note("Notes", time=ann.now() - 60, words="turbulence grows", payload=payload)
         await near.push(link, [note])
@@ -73,7 +73,7 @@ async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold
 
         async def answered() -> tuple[int, float]:
             request = QueryRequest(query='"turbulence grows"', scope=Scope.EVERYONE, timeout_ms=60_000)
-            last = [update async for update in daemon.queries.query(request)][-1].result
+            last = [update async for update in daemon.library.queries.query(request)][-1].result
             assert [(hit.title, hit.confirmed) for hit in last.hits] == [("Notes", False)]
             return last.peers_answered, last.elapsed_ms
 
@@ -157,12 +157,12 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         await taken(ann, other)
         assert sorted(await found_titles(daemon, "turbulence")) == ["Bread", "Rolls"]
         # Texts of those who are trusted are fetched unasked.
-        await daemon.people.trust(did_key(liar.party.author), petname="liar")
-        await until("the lie to be found out", lambda: bool(daemon.people.view.doubted))
+        await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
+        await until("the lie to be found out", lambda: bool(daemon.social.people.view.doubted))
         assert await found_titles(daemon, "turbulence") == []
         assert await found_titles(daemon, "dough") == ["Bread"]
         assert await found_titles(daemon, "rolls") == ["Rolls"]
-        person = await daemon.people.person("liar")
+        person = await daemon.social.people.person("liar")
         assert person.doubted
         await liar.push(link, [later])
         await taken(ann, later)
@@ -172,7 +172,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
     async with ann.running() as daemon, linked(liar, daemon):
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
-        [hit] = [update async for update in daemon.queries.query(request)][-1].result.hits
+        [hit] = [update async for update in daemon.library.queries.query(request)][-1].result.hits
         assert (hit.title, hit.doubted) == ("Buns", True)
 
 
@@ -209,24 +209,24 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         for name, data in files.items():
             path = tmp_path / name
             path.write_bytes(data)
-            await a.items.publish(PublishRequest(path=str(path), audience="public"))
+            await a.library.items.publish(PublishRequest(path=str(path), audience="public"))
         noted = PublishRequest(url="https://example.org/flow", text="Turbulence, read.", audience="public")
-        marked = await a.items.publish(noted)
+        marked = await a.library.items.publish(noted)
         for change in (EditRequest(title="Another title"), EditRequest(text="Turbulence, read again.")):
-            marked = await a.items.edit(marked.id, change)
-        await a.items.publish(PublishRequest(url="https://example.org/air", audience="public"))
+            marked = await a.library.items.edit(marked.id, change)
+        await a.library.items.publish(PublishRequest(url="https://example.org/air", audience="public"))
         shortcut = tmp_path / "Swirls.url"
         shortcut.write_bytes(b"[InternetShortcut]\r\nURL=https://example.net/vortices\r\n")
-        await a.items.publish(PublishRequest(path=str(shortcut), audience="public"))
-        await b.people.trust(did_key(a.people.view.me), petname="Ann")
-        await b.network.dial("127.0.0.1", a.network.port)
+        await a.library.items.publish(PublishRequest(path=str(shortcut), audience="public"))
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         await until("all summaries", lambda: len(rows(ben)) == len(files) + 3)
         for rowid in rows(ben):
             held = ben.env.store.read_now(lambda db, rowid=rowid: get_row(db, rowid))  # type: ignore[misc]
             assert held is not None
-            assert await b.fetcher.fetch(held, 10.0), held.record.body
-            assert await b.sketches.check(rowid), held.record.body
-        assert b.people.view.doubted == frozenset()
+            assert await b.network.fetcher.fetch(held, 10.0), held.record.body
+            assert await b.network.sketches.check(rowid), held.record.body
+        assert b.social.people.view.doubted == frozenset()
         assert await found_titles(b, "vortices") == ["Swirls"]
 
 
@@ -245,12 +245,12 @@ async def test_an_item_whose_content_cannot_be_what_it_says_harms_no_query(tmp_p
     payload = Payload("text/plain", 2 * 1024 * 1024, raw_cid(b"turbulence"))
     record = liar.note("Turbulence there", time=ann.now() - 1, payload=payload)
     async with ann.running() as daemon, linked(liar, daemon) as link:
-        await daemon.people.trust(did_key(liar.party.author), petname="liar")
-        await daemon.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
+        await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
+        await daemon.library.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
         await liar.push(link, [record])
         await taken(ann, record)
         assert sorted(await found_titles(daemon, "turbulence")) == ["Turbulence here", "Turbulence there"]
         assert (await found_titles(daemon, '"turbulence here"'))[0] == "Turbulence here"
-        shown = await daemon.items.show(cid_text(record.id), fetch=False, timeout_s=5)
+        shown = await daemon.library.items.show(cid_text(record.id), fetch=False, timeout_s=5)
         assert shown.title == "Turbulence there"
         assert len(await asked(link, number=3)) == 2

@@ -81,13 +81,13 @@ async def test_escapes_in_what_others_wrote_never_reach_the_terminal(tmp_path: P
     await liar.party.start()
     try:
         async with ann.running() as daemon:
-            link = await liar.party.network.dial("127.0.0.1", daemon.network.port)
+            link = await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
             records = evil_records(liar, ann.now())
             await liar.push(link, records)
             first = cid_text(records[0].id)
 
             async def shown() -> int:
-                return len((await daemon.items.show(first, fetch=True, timeout_s=20)).comments)
+                return len((await daemon.library.items.show(first, fetch=True, timeout_s=20)).comments)
 
             await until(
                 "the item", lambda: ann.env.store.read_now(lambda db: get(db, records[0].id) is not None)

@@ -13,7 +13,9 @@ from tests.support.sharing import keys_at, note, rows, until_titles
 
 async def named(author: Inside, item: str) -> dict[str, bool]:
     """Retract an item; return the people who are named, and whether each is reachable."""
-    return {one.name: one.reachable for one in (await author.daemon.items.retract(item)).former_readers}
+    return {
+        one.name: one.reachable for one in (await author.daemon.library.items.retract(item)).former_readers
+    }
 
 
 async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(tmp_path: Path) -> None:
@@ -23,15 +25,15 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
         async with chiara.running() as c:
             await befriend(anna, chiara)
             for name in audiences[1:]:
-                await a.circles.new(name, CircleRequest(("Chiara",)))
+                await a.social.circles.new(name, CircleRequest(("Chiara",)))
             first = [await note(anna, f"First {to}", to) for to in audiences]
             second = [await note(anna, to, to) for to in audiences]
             await until_titles({*audiences, *(f"First {to}" for to in audiences)}, chiara)
-            await c.circles.leave("left")
-            await a.people.untrust("Chiara")
-            await a.circles.remove("removed", CircleRequest(("Chiara",)))
-            await a.circles.delete("deleted")
-            await until("Chiara to be out", lambda: not c.people.view.circles)
+            await c.social.circles.leave("left")
+            await a.social.people.untrust("Chiara")
+            await a.social.circles.remove("removed", CircleRequest(("Chiara",)))
+            await a.social.circles.delete("deleted")
+            await until("Chiara to be out", lambda: not c.social.people.view.circles)
             keys = keys_at(chiara)
         for to in audiences[:2]:
             assert await named(anna, await note(anna, "Never hers", to)) == {}
@@ -41,7 +43,7 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
             await meet(chiara, anna)
             await until_titles(set(audiences), chiara)
             for item in second:
-                await a.items.retract(item)
+                await a.library.items.retract(item)
             await until_titles(set(), chiara)
             assert keys_at(chiara) == keys
             assert len(rows(chiara, "SELECT id FROM record WHERE NOT wire")) == len(first + second)
@@ -53,16 +55,18 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
     async with anna.running() as a, bruno.running() as b, xenia.running() as x:
         await befriend(anna, bruno)
         await befriend(anna, xenia)
-        await a.circles.new("team", CircleRequest(("Bruno", "Xenia")))
-        await until("the circle", lambda: bool(b.people.view.circles and x.people.view.circles))
+        await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await until("the circle", lambda: bool(b.social.people.view.circles and x.social.people.view.circles))
         his, hers = await note(bruno, "His", "team"), await note(xenia, "Hers", "team")
-        comment = await b.remarks.comment(his, CommentRequest("Rash words."))
+        comment = await b.library.remarks.comment(his, CommentRequest("Rash words."))
         await until_titles({"His", "Hers"}, anna, bruno, xenia)
         await until("the comment", lambda: bool(rows(xenia, comments)))
-        await a.circles.remove("team", CircleRequest(("Xenia",)))
-        await until("all to learn it", lambda: not (b.people.view.companions or x.people.view.circles))
+        await a.social.circles.remove("team", CircleRequest(("Xenia",)))
+        await until(
+            "all to learn it", lambda: not (b.social.people.view.companions or x.social.people.view.circles)
+        )
         assert await named(xenia, hers) == {"Anna": False, "Bruno": False}
-        await b.items.retract(comment.id)
+        await b.library.items.retract(comment.id)
         await until("the comment to go", lambda: not rows(xenia, comments))
         assert await named(bruno, his) == {"Xenia": True}
         await until_titles(set(), xenia)

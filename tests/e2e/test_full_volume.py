@@ -37,8 +37,10 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
     await peer.party.start()
     try:
         async with ann.running() as daemon:
-            await daemon.items.publish(PublishRequest(text="# Before\n\nturbulence", audience="public"))
-            link = await peer.party.network.dial("127.0.0.1", daemon.network.port)
+            await daemon.library.items.publish(
+                PublishRequest(text="# Before\n\nturbulence", audience="public")
+            )
+            link = await peer.party.network.dial("127.0.0.1", daemon.network.channel.port)
             device = dag_cbor_cid(peer.party.device_record)
             await until(
                 "who the peer is", lambda: ann.env.store.read_now(lambda db: get(db, device) is not None)
@@ -52,18 +54,20 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
             with pytest.raises(DomainError):
                 for _ in range(50):
                     text = f"# While\n\n{'turbulence ' * 500}"
-                    await daemon.items.publish(PublishRequest(text=text, audience="public"))
+                    await daemon.library.items.publish(PublishRequest(text=text, audience="public"))
             with pytest.raises(DomainError):
                 for _ in range(50):
-                    await daemon.people.trust(did_key(peer.party.author), petname="peer")
-                    await daemon.people.untrust("peer")
-            await daemon.retention.maintain()
+                    await daemon.social.people.trust(did_key(peer.party.author), petname="peer")
+                    await daemon.social.people.untrust("peer")
+            await daemon.network.retention.maintain()
             request = QueryRequest(query="turbulence", scope=Scope.LOCAL)
-            last = [update async for update in daemon.queries.query(request)][-1]
+            last = [update async for update in daemon.library.queries.query(request)][-1]
             assert "Before" in [hit.title for hit in last.result.hits]
 
             ballast.unlink()
-            await daemon.items.publish(PublishRequest(text="# After\n\nturbulence", audience="public"))
+            await daemon.library.items.publish(
+                PublishRequest(text="# After\n\nturbulence", audience="public")
+            )
             await peer.push(link, notes)
             await until(
                 "what was pushed",

@@ -66,7 +66,9 @@ async def meeting(folder: Path) -> AsyncIterator[tuple[Inside, Party, Party]]:
 
 async def introduced(party: Party, daemon: Inside) -> Link:
     """Connected to the daemon, which has said what it wants."""
-    link = await party.network.dial(LOOPBACK, daemon.daemon.network.port, expected=daemon.env.keys.device)
+    link = await party.network.dial(
+        LOOPBACK, daemon.daemon.network.channel.port, expected=daemon.env.keys.device
+    )
     await party.until(lambda: link in party.heard.wanting)
     return link
 
@@ -338,7 +340,7 @@ async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(t
 
     async with meeting(tmp_path) as (daemon, mallory, _):
         mallory.answer = answer
-        await daemon.daemon.people.trust(did_key(mallory.author), petname=None)
+        await daemon.daemon.social.people.trust(did_key(mallory.author), petname=None)
         link = await introduced(mallory, daemon)
         await push(mallory, link, daemon, share.block)
         async with asyncio.timeout(10):

@@ -28,7 +28,7 @@ TEXT = "turbulence turbulence, said twice"
 async def found(daemon: Daemon) -> list[tuple[str, float]]:
     """Titles and the factor `claim`, best first."""
     request = QueryRequest(query="turbulence", scope=Scope.LOCAL, explain=True)
-    last = [update async for update in daemon.queries.query(request)][-1]
+    last = [update async for update in daemon.library.queries.query(request)][-1]
     return [(hit.title, (hit.explain or {})["claim"]) for hit in last.result.hits]
 
 
@@ -57,7 +57,7 @@ async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
     payload = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
     note = laptop.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=payload)
     async with ann.running() as daemon, linked(friend, daemon), linked(phone, daemon) as link:
-        await daemon.people.trust(did_key(friend.party.author), petname="friend")
+        await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         await trusted_beside_an_own_note(daemon, phone)
         await phone.party.until(lambda: link in phone.party.heard.wanting)
         blocks = laptop.party.device_record, note.block
@@ -81,7 +81,7 @@ async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_tex
     async with ann.running() as daemon, linked(friend, daemon), linked(author, daemon) as link:
         # As of somebody behind a router, who dialled in.
         author.party.network._listener.stop_listening()
-        await daemon.people.trust(did_key(friend.party.author), petname="friend")
+        await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         await trusted_beside_an_own_note(daemon, author)
         await author.push(link, [note])
         await taken(ann, note)
@@ -116,7 +116,7 @@ async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetch
         payload = Payload(kind, 9, raw_cid(bytes([number])))
         newer.append(liar.note(f"N{number}", time=ann.now() - 900 + number, payload=payload))
     async with ann.running() as daemon, linked(liar, daemon) as link:
-        await daemon.people.trust(did_key(liar.party.author), petname="liar")
+        await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
         await liar.push(link, [honest, *newer])
         await taken(ann, newer[-1])
         await until("the oldest text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
@@ -136,8 +136,8 @@ async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
         for number, payload in enumerate(stalled)
     ]
     async with ann.running() as daemon, linked(liar, daemon) as link:
-        await daemon.people.trust(did_key(liar.party.author), petname="liar")
-        await daemon.people.trust(did_key(friend.party.author), petname="friend")
+        await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
+        await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         await liar.push(link, newer)
         await taken(ann, newer[-1])
         async with linked(friend, daemon) as other:
@@ -154,7 +154,7 @@ def is_here(db: sqlite3.Connection, record: Record) -> bool:
 
 
 async def trusted_beside_an_own_note(daemon: Daemon, liar: Liar) -> None:
-    await daemon.people.trust(did_key(liar.party.author), petname="liar")
-    await daemon.items.publish(
+    await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
+    await daemon.library.items.publish(
         PublishRequest(text="# Here\n\nSomething about turbulence, at length.", audience="public")
     )

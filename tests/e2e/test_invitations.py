@@ -21,11 +21,11 @@ WEEK = 7 * 24 * 3_600_000
 
 
 async def invited(daemon: Daemon, petname: str | None = None) -> str:
-    return (await daemon.invitations.invite(InviteRequest(petname=petname))).invitation
+    return (await daemon.network.invitations.invite(InviteRequest(petname=petname))).invitation
 
 
 async def trust(daemon: Daemon, other: Daemon) -> Trust:
-    return daemon.people.view.trust(other.people.view.me)
+    return daemon.social.people.view.trust(other.social.people.view.me)
 
 
 async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Path) -> None:
@@ -33,31 +33,32 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
     async with anna.running() as a, bruno.running() as b, chiara.running() as c:
         text = await invited(a)
         with pytest.raises(DomainError, match="your own"):
-            await a.joins.join(JoinRequest(text))
+            await a.network.joins.join(JoinRequest(text))
         # Two guests at the same moment: one of them.
         answers = await asyncio.gather(
-            *(guest.joins.join(JoinRequest(f"Join me: {text}!")) for guest in (b, c)), return_exceptions=True
+            *(guest.network.joins.join(JoinRequest(f"Join me: {text}!")) for guest in (b, c)),
+            return_exceptions=True,
         )
         [joined] = [answer for answer in answers if isinstance(answer, Joining)]
         [refused] = [answer for answer in answers if isinstance(answer, DomainError)]
         assert joined.state is JoinState.JOINED
         assert joined.person is not None
-        assert joined.person.id == did_key(a.people.view.me)
+        assert joined.person.id == did_key(a.social.people.view.me)
         assert "somebody else has used" in refused.message
         friend, other = (b, c) if isinstance(answers[0], Joining) else (c, b)
         assert await trust(a, friend) is await trust(friend, a) is Trust.TRUSTED
         assert await trust(a, other) is await trust(other, a) is Trust.NONE
-        assert (await other.joins.joins()).joins == ()
-        [told] = (await a.news.news(limit=9, bundled=True)).joined
-        assert (told.id, told.inviter) == (did_key(friend.people.view.me), False)
-        assert (await friend.news.news(limit=9, bundled=True)).joined == ()
-        [used] = (await a.invitations.invitations()).invitations
-        assert (used.state, used.person) == (InvitationState.USED, did_key(friend.people.view.me))
+        assert (await other.network.joins.joins()).joins == ()
+        [told] = (await a.library.news.news(limit=9, bundled=True)).joined
+        assert (told.id, told.inviter) == (did_key(friend.social.people.view.me), False)
+        assert (await friend.library.news.news(limit=9, bundled=True)).joined == ()
+        [used] = (await a.network.invitations.invitations()).invitations
+        assert (used.state, used.person) == (InvitationState.USED, did_key(friend.social.people.view.me))
 
         # The answer to a guest is lost. The next try brings them together, also after the expiry.
         text = await invited(a, "Carla")
         content = read_invitation(text)
-        link = await other.network.dial("127.0.0.1", a.network.port)
+        link = await other.network.channel.dial("127.0.0.1", a.network.channel.port)
         reply = await link.request(
             m.Join(proof_of(content.kind, content.secret, link.peer.transcript)), timeout_s=9
         )
@@ -65,12 +66,12 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
         assert await trust(a, other) is Trust.TRUSTED
         assert await trust(other, a) is Trust.NONE
         anna.offset = WEEK + 100_000
-        assert (await other.joins.join(JoinRequest(text, "Annette"))).state is JoinState.JOINED
-        assert a.people.view.petname(other.people.view.me) == "Carla"
-        assert other.people.view.petname(a.people.view.me) == "Annette"
+        assert (await other.network.joins.join(JoinRequest(text, "Annette"))).state is JoinState.JOINED
+        assert a.social.people.view.petname(other.social.people.view.me) == "Carla"
+        assert other.social.people.view.petname(a.social.people.view.me) == "Annette"
         # Whom the user trusts no more does not come back by the old invitation.
-        await a.people.untrust("Carla")
-        assert (await other.joins.join(JoinRequest(text))).state is JoinState.JOINED
+        await a.social.people.untrust("Carla")
+        assert (await other.network.joins.join(JoinRequest(text))).state is JoinState.JOINED
         assert await trust(a, other) is Trust.NONE
 
         # The inviter's clock decides, and a removed invitation admits nobody.
@@ -78,31 +79,34 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
         text = await invited(a)
         anna.offset = WEEK + 100_000
         with pytest.raises(DomainError, match="has expired"):
-            await b.joins.join(JoinRequest(text))
+            await b.network.joins.join(JoinRequest(text))
         anna.offset = 0
-        number = (await a.invitations.invitations()).invitations[-1].number
-        assert (await a.invitations.remove(number)).invitation == text
+        number = (await a.network.invitations.invitations()).invitations[-1].number
+        assert (await a.network.invitations.remove(number)).invitation == text
         with pytest.raises(DomainError, match="removed"):
-            await b.joins.join(JoinRequest(text))
+            await b.network.joins.join(JoinRequest(text))
 
 
 async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running() as a:
         text = await invited(a)
-        anna.listen = f"127.0.0.1:{a.network.port}"
+        anna.listen = f"127.0.0.1:{a.network.channel.port}"
     async with bruno.running() as b:
-        waiting = await b.joins.join(JoinRequest(text))
+        waiting = await b.network.joins.join(JoinRequest(text))
         assert waiting.state is JoinState.TRYING
         [problem] = waiting.problems
         assert problem.address == anna.listen
         assert "connection refused" in problem.problem
         chiara.listen = anna.listen
         async with chiara.running():
-            [problem] = (await b.joins.join(JoinRequest(text))).problems
+            [problem] = (await b.network.joins.join(JoinRequest(text))).problems
             assert "another person" in problem.problem
     async with bruno.running() as b, anna.running() as a:
-        await until("both to trust each other", lambda: bool(b.people.view.trusted and a.people.view.trusted))
-        assert (await b.joins.joins()).joins == ()
-        [told] = (await b.news.news(limit=9, bundled=True)).joined
+        await until(
+            "both to trust each other",
+            lambda: bool(b.social.people.view.trusted and a.social.people.view.trusted),
+        )
+        assert (await b.network.joins.joins()).joins == ()
+        [told] = (await b.library.news.news(limit=9, bundled=True)).joined
         assert (told.name, told.inviter) == ("Anna", True)

@@ -59,28 +59,33 @@ async def test_bad_invitations_say_why_and_change_nothing(tmp_path: Path) -> Non
         assert not [path for path in laptop.folder.rglob("*") if path.is_file()]
 
     async with desk.running() as a:
-        good, removed = [await a.device_invitations.invite_device(InviteDeviceRequest()) for _ in range(2)]
-        await a.invitations.remove(removed.number)
+        good, removed = [
+            await a.network.device_invitations.invite_device(InviteDeviceRequest()) for _ in range(2)
+        ]
+        await a.network.invitations.remove(removed.number)
         await refused(removed.invitation, "no longer has")
         await refused("hello", "not an invitation")
         await refused(good.invitation[:-9], "end of the invitation is missing")
-        await refused((await a.invitations.invite(InviteRequest())).invitation, "for another person")
+        await refused((await a.network.invitations.invite(InviteRequest())).invitation, "for another person")
         for machine in (desk, laptop):
             machine.offset = 2 * 3_600_000
             await refused(good.invitation, "expired")
             machine.offset = 0
         async with bruno.running() as b:
             with pytest.raises(DomainError, match="for a further machine"):
-                await b.joins.join(JoinRequest(good.invitation))
+                await b.network.joins.join(JoinRequest(good.invitation))
             with pytest.raises(DomainError, match="belong to another person"):
-                await a.device_invitations.invite_device(
-                    InviteDeviceRequest(words=await b.identity.recovery_words())
+                await a.network.device_invitations.invite_device(
+                    InviteDeviceRequest(words=await b.library.identity.recovery_words())
                 )
         with pytest.raises(DomainError, match="another identity"):
             await join(bruno, desk, good.invitation)
         with pytest.raises(DomainError, match="a minute to a week"):
-            await a.device_invitations.invite_device(InviteDeviceRequest(minutes=100_000))
-        assert len((await a.devices.devices()).devices) == 1 and not (await a.directory.peers()).peers
+            await a.network.device_invitations.invite_device(InviteDeviceRequest(minutes=100_000))
+        assert (
+            len((await a.network.devices.devices()).devices) == 1
+            and not (await a.network.directory.peers()).peers
+        )
     await refused(good.invitation, "was not reached")
 
 
@@ -88,25 +93,25 @@ async def test_a_join_whose_answer_was_lost_is_repeated_as_the_same_device(tmp_p
     desk = Inside("Anna", tmp_path)
     laptop, interrupted = another_machine(desk), another_machine(desk, "interrupted")
     async with desk.running() as a:
-        invitation = (await a.device_invitations.invite_device(InviteDeviceRequest())).invitation
+        invitation = (await a.network.device_invitations.invite_device(InviteDeviceRequest())).invitation
         await join(laptop, desk, invitation)
         interrupted.folder.mkdir(mode=0o700, parents=True)
         (interrupted.folder / "keys").mkdir(mode=0o700)
         shutil.copy(laptop.folder / "keys/device.key", interrupted.folder / "keys/joining.key")
         await join(interrupted, desk, invitation)
-        first, second = (await a.devices.devices()).devices
+        first, second = (await a.network.devices.devices()).devices
         assert (interrupted.folder / "keys/device.record").read_bytes().count(bytes.fromhex(second.id)) == 1
         for name, why in ((first.name.upper(), "another device"), (" ", "cannot be"), ("this", "cannot be")):
             with pytest.raises(DomainError, match=why):
-                await a.devices.rename_device(second.id[:8], name)
+                await a.network.devices.rename_device(second.id[:8], name)
 
 
 async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running(), bruno.running() as b:
         await befriend(bruno, anna)
-        await b.exchange.begin_sharing()
-        await b.network.links[anna.env.keys.device].send(
+        await b.network.exchange.begin_sharing()
+        await b.network.channel.links[anna.env.keys.device].send(
             m.Own(tuple(bruno.env.store.read_now(setting_blocks)))
         )
         await write(bruno, "Behind it")
@@ -121,6 +126,8 @@ async def test_a_batch_of_the_own_state_cannot_be_filled_with_tiny_blocks(tmp_pa
         await join(laptop, desk)
         async with laptop.running():
             await until_same_state(desk, laptop)
-            await until("the laptop", lambda: laptop.env.keys.device in a.network.links)
+            await until("the laptop", lambda: laptop.env.keys.device in a.network.channel.links)
             with pytest.raises(ChannelError, match="too short"):
-                await a.exchange.receive(a.network.links[laptop.env.keys.device], m.Own((b"xy",), more=True))
+                await a.network.exchange.receive(
+                    a.network.channel.links[laptop.env.keys.device], m.Own((b"xy",), more=True)
+                )

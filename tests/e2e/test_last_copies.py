@@ -33,7 +33,9 @@ async def export(person: Inside, form: str, folder: Path, **more: Any) -> Any:
 
 
 async def take_in(person: Inside, path: Path) -> None:
-    _ = [step async for step in person.daemon.work.import_paths(ImportRequest((str(path),), "public"))]
+    _ = [
+        step async for step in person.daemon.transfer.work.import_paths(ImportRequest((str(path),), "public"))
+    ]
 
 
 def files_with(folder: Path, words: bytes) -> set[Path]:
@@ -98,7 +100,7 @@ async def test_a_backup_that_lacks_a_file_says_so_and_displaces_no_whole_one(tmp
         return Path(made.file)
 
     async def alerts() -> str:
-        return " ".join(one.text for one in await anna.daemon.report.alerts() if one.code == "backup")
+        return " ".join(one.text for one in await anna.daemon.faces.report.alerts() if one.code == "backup")
 
     async with anna.running():
         await take_in(anna, scan)

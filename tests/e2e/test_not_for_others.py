@@ -66,22 +66,22 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
     tap = Tap()
     async with ann.running() as a, ben.running() as b, cat.running() as c:
         tap.listen(c)
-        await a.people.trust(did_key(b.people.view.me), petname="Ben")
-        await b.people.trust(did_key(a.people.view.me), petname="Ann")
-        await c.people.trust(did_key(a.people.view.me), petname="Ann")
-        await c.people.trust(did_key(b.people.view.me), petname="Ben")
+        await a.social.people.trust(did_key(b.social.people.view.me), petname="Ben")
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
+        await c.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
+        await c.social.people.trust(did_key(b.social.people.view.me), petname="Ben")
         to_ann, to_ben = await dial(c, a), await dial(c, b)
         of_ben = await dial(b, a)
         await in_step(c, peers=2)
 
-        note = await a.items.publish(PublishRequest(text="# Ledger\n\n" + SECRET.decode()))
-        file = await a.items.publish(PublishRequest(path=str(large)))
+        note = await a.library.items.publish(PublishRequest(text="# Ledger\n\n" + SECRET.decode()))
+        file = await a.library.items.publish(PublishRequest(path=str(large)))
         open_note = PublishRequest(text="# Weather\n\nFog by noon, and a last walk.", audience="public")
-        await a.items.publish(open_note)
+        await a.library.items.publish(open_note)
         await until("all at Ben's", lambda: titles(ben) == {"Ledger", "Cellar", "Weather"})
-        content = await b.items.payload(file.id, timeout_s=20)
+        content = await b.library.items.payload(file.id, timeout_s=20)
         assert b"".join([chunk async for chunk in content.chunks]) == large.read_bytes()
-        shown = await b.items.show(note.id, fetch=True, timeout_s=20)
+        shown = await b.library.items.show(note.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert SECRET.decode() in shown.text
         await until("the public one at Cat's", lambda: titles(cat) == {"Weather"})
@@ -93,7 +93,7 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
         to_ann, to_ben = await dial(c, a), await dial(c, b)
         await in_step(c, peers=2)
 
-        names = sealed_names(ann, besides=c.people.view.me)
+        names = sealed_names(ann, besides=c.social.people.view.me)
         assert len(names["records"]) >= 5
         assert len(names["roots"]) == 2
         assert len(names["blocks"]) >= 4

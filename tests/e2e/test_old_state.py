@@ -28,7 +28,7 @@ YEAR_MS = 365 * 86_400_000
 
 
 async def is_paused(person: Inside) -> bool:
-    return "paused" in [one.code for one in (await person.daemon.report.status()).alerts]
+    return "paused" in [one.code for one in (await person.daemon.faces.report.status()).alerts]
 
 
 async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> None:
@@ -42,11 +42,14 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
         async with anna.running():
             await befriend(anna, bruno)
             save("Kale")
-            _ = [step async for step in anna.daemon.folders.follow(FollowRequest(str(notes), "public", 0))]
+            _ = [
+                step
+                async for step in anna.daemon.transfer.folders.follow(FollowRequest(str(notes), "public", 0))
+            ]
             await back_up(anna)
             save("Leek")
             await until_read(bruno, "Leek")
-            await anna.daemon.folders.unfollow(str(notes))
+            await anna.daemon.transfer.folders.unfollow(str(notes))
         save("Diary")
         go_back(anna)
         async with (
@@ -55,8 +58,8 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
         ):
             await meet(anna, bruno)
             await until_read(anna, "Leek")
-            assert [one.state for one in (await anna.daemon.folders.listed()).folders] == [PAUSED]
-            address, enter, secret = (await anna.daemon.browser.open()).partition("/enter/")
+            assert [one.state for one in (await anna.daemon.transfer.folders.listed()).folders] == [PAUSED]
+            address, enter, secret = (await anna.daemon.faces.browser.open()).partition("/enter/")
             browser = Browser(session, address)
             assert "Bruno" not in (await browser.get("/write"))[1]
             assert 'href="/review"' in (await browser.get(enter + secret))[1]
@@ -65,10 +68,10 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             assert "Diary.md</code> to public" in page and "Leek.md" not in page
             _, page = await browser.send("/review/private", file=str(notes / "Diary.md"))
             assert "Diary.md" not in page
-            seen = (await anna.daemon.review.review()).digest
+            seen = (await anna.daemon.faces.review.review()).digest
             save("Peas")
             assert (await browser.send("/review", digest=seen))[0] == 409
-            seen = (await anna.daemon.review.review()).digest
+            seen = (await anna.daemon.faces.review.review()).digest
             assert "Nothing waits" in (await browser.send("/review", digest=seen))[1]
             await until_read(bruno, "Peas")
             assert titles(bruno) == {"Kale", "Leek", "Peas"}
@@ -79,22 +82,22 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
 async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running() as daemon:
-        anna.listen = f"127.0.0.1:{daemon.network.port}"
-        old = await daemon.invitations.invite(InviteRequest())
-        secret = (await daemon.own_feeds.serve(FeedChoice())).address.split("/")[-2]
+        anna.listen = f"127.0.0.1:{daemon.network.channel.port}"
+        old = await daemon.network.invitations.invite(InviteRequest())
+        secret = (await daemon.transfer.own_feeds.serve(FeedChoice())).address.split("/")[-2]
         await back_up(anna)
     go_back(anna)
     async with anna.running() as daemon, bruno.running(), chiara.running():
-        assert {"feed", "invitation"} <= {one.kind for one in (await daemon.review.review()).entries}
-        assert (await bruno.daemon.joins.join(JoinRequest(old.invitation))).state is JoinState.TRYING
+        assert {"feed", "invitation"} <= {one.kind for one in (await daemon.faces.review.review()).entries}
+        assert (await bruno.daemon.network.joins.join(JoinRequest(old.invitation))).state is JoinState.TRYING
         with pytest.raises(DomainError):
-            await daemon.own_feeds.read(secret, None)
-        new = await daemon.invitations.invite(InviteRequest())
-        assert (await chiara.daemon.joins.join(JoinRequest(new.invitation))).state is JoinState.JOINED
+            await daemon.transfer.own_feeds.read(secret, None)
+        new = await daemon.network.invitations.invite(InviteRequest())
+        assert (await chiara.daemon.network.joins.join(JoinRequest(new.invitation))).state is JoinState.JOINED
         assert len(opinions(anna)) == 1
-        await daemon.review.resume()
-        assert (await daemon.own_feeds.read(secret, None))[1]
-        bruno.daemon.joining.retry_all()
+        await daemon.faces.review.resume()
+        assert (await daemon.transfer.own_feeds.read(secret, None))[1]
+        bruno.daemon.network.joining.retry_all()
         await until("Bruno to be admitted", lambda: len(opinions(anna)) == 2)
 
 
@@ -103,8 +106,8 @@ async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -
     laptop = another_machine(anna)
     async with bruno.running():
         async with anna.running():
-            await anna.daemon.people.trust(key(bruno), petname="Bruno")
-            await bruno.daemon.people.trust(key(anna), petname="Anna")
+            await anna.daemon.social.people.trust(key(bruno), petname="Bruno")
+            await bruno.daemon.social.people.trust(key(anna), petname="Anna")
             await join(laptop, anna)
             await write(anna, "Sealed", "trusted")
             await back_up(anna)
@@ -117,8 +120,8 @@ async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -
             await meet(anna, bruno)
             await write(anna, "Open", "public")
             await until_read(bruno, "Open")
-            assert not (await bruno.daemon.people.person(key(anna))).granted
-            await anna.daemon.review.resume()
+            assert not (await bruno.daemon.social.people.person(key(anna))).granted
+            await anna.daemon.faces.review.resume()
             await until_read(bruno, "Sealed")
 
 

@@ -42,8 +42,8 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
     async def write() -> Path:
         ada = Inside("Ada", folder)
         async with ada.running() as daemon:
-            await daemon.items.publish(PublishRequest(text=f"# Hedges\n\n{KEPT}", audience="public"))
-            await daemon.items.publish(PublishRequest(text="# Gates\n\nThe quince gate squeaks."))
+            await daemon.library.items.publish(PublishRequest(text=f"# Hedges\n\n{KEPT}", audience="public"))
+            await daemon.library.items.publish(PublishRequest(text="# Gates\n\nThe quince gate squeaks."))
         return ada.folder
 
     return asyncio.run(write())
@@ -106,9 +106,9 @@ def is_whole(ada: Node, *, titles: tuple[str, ...] = ("Gates", "Hedges")) -> Non
     async def look() -> None:
         inside = Inside("Ada", ada.home.parent)
         async with inside.running() as daemon:
-            items = {item.title: item.id for item in (await daemon.items.listed(ListFilter())).items}
+            items = {item.title: item.id for item in (await daemon.library.items.listed(ListFilter())).items}
             assert sorted(items) == sorted(titles)
-            shown = await daemon.items.show(items["Hedges"], fetch=False, timeout_s=1)
+            shown = await daemon.library.items.show(items["Hedges"], fetch=False, timeout_s=1)
             assert shown.text is not None and KEPT in shown.text
             *_, summary = [step async for step in Verifier(inside.env).run(VerifyRequest())]
             assert isinstance(summary, VerifySummary)
@@ -155,23 +155,23 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
 
     async with ben.running() as b:
         async with inside.running() as a:
-            await b.people.trust(did_key(a.people.view.me), petname="Ada")
-            await b.network.dial("127.0.0.1", a.network.port)
+            await b.social.people.trust(did_key(a.social.people.view.me), petname="Ada")
+            await b.network.channel.dial("127.0.0.1", a.network.channel.port)
             await until_so("Ben to have it", lambda: listed_titles(b), {"Hedges"})
-            [item] = (await b.items.listed(ListFilter())).items
-            assert (await b.items.show(item.id, fetch=True, timeout_s=20)).text is not None
+            [item] = (await b.library.items.listed(ListFilter())).items
+            assert (await b.library.items.show(item.id, fetch=True, timeout_s=20)).text is not None
         spoil(ada.home / DATABASE_NAME)
         line = await asyncio.to_thread(refused, ada)
         assert "is damaged" in line and "repair --yes" in line
         await asyncio.to_thread(as_the_hint_says, ada, line)
         async with inside.running() as a:
-            await a.network.dial("127.0.0.1", b.network.port)
+            await a.network.channel.dial("127.0.0.1", b.network.channel.port)
 
             async def is_back() -> bool:
                 return "Hedges" in await listed_titles(a)
 
             await until_so("it to come back", is_back, True)
-            shown = await a.items.show(item.id, fetch=True, timeout_s=20)
+            shown = await a.library.items.show(item.id, fetch=True, timeout_s=20)
             assert shown.text is not None and KEPT in shown.text
 
 

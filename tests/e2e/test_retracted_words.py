@@ -34,7 +34,7 @@ def holding(person: Inside, words: bytes) -> list[str]:
 
 
 async def trust(one: Daemon, other: Daemon, name: str) -> None:
-    await one.people.trust(did_key(other.people.view.me), petname=name)
+    await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
 
 
 async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
@@ -45,22 +45,24 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
     async with ann.running() as a, ben.running() as b, cat.running() as c:
         for one, other, name in ((a, b, "Ben"), (b, a, "Ann"), (c, a, "Ann"), (b, c, "Cat"), (c, b, "Ben")):
             await trust(one, other, name)
-        await b.network.dial("127.0.0.1", a.network.port)
-        await c.network.dial("127.0.0.1", b.network.port)
-        short = await a.items.publish(PublishRequest(text="# Xylotomist\n\nquagswagging", audience="public"))
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
+        await c.network.channel.dial("127.0.0.1", b.network.channel.port)
+        short = await a.library.items.publish(
+            PublishRequest(text="# Xylotomist\n\nquagswagging", audience="public")
+        )
         lines = "".join(f"{number} sesquipedal steps\n" for number in range(LARGE_LINES))
-        large = await a.items.publish(PublishRequest(text="# Steps\n\n" + lines, audience="public"))
-        sealed = await a.items.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
-        await a.items.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
+        large = await a.library.items.publish(PublishRequest(text="# Steps\n\n" + lines, audience="public"))
+        sealed = await a.library.items.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
+        await a.library.items.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
         everything = {"Xylotomist", "Steps", "Zugzwanger", "Staying"}
         await until_so("Ben to have all", lambda: listed_titles(b), everything)
         await until_so("Cat to have what is public", lambda: listed_titles(c), everything - {"Zugzwanger"})
         for daemon in (b, c):
             for item in (short, large):
-                shown = await daemon.items.show(item.id, fetch=True, timeout_s=20)
+                shown = await daemon.library.items.show(item.id, fetch=True, timeout_s=20)
                 assert shown.text is not None
-        assert (await b.items.show(sealed.id, fetch=True, timeout_s=20)).text is not None
-        await a.items.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
+        assert (await b.library.items.show(sealed.id, fetch=True, timeout_s=20)).text is not None
+        await a.library.items.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
         await until_so("the new version", lambda: listed_titles(c), {"Xylotomist again", "Steps", "Staying"})
         for person in (ann, ben, cat):
             await person.env.store.back_up()
@@ -75,7 +77,7 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
             assert not holding(cat, word)
 
         for item in (short, large, sealed):
-            await a.items.retract(item.id)
+            await a.library.items.retract(item.id)
         for person, daemon in ((ann, a), (ben, b), (cat, c)):
             await until_so(f"{person.name} to know", lambda d=daemon: listed_titles(d), {"Staying"})  # type: ignore[misc]
             for word in (*PUBLIC, *SEALED):

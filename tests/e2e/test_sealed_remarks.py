@@ -25,11 +25,11 @@ TAG = "falconry"
 
 async def trust(one: Daemon, *others: Daemon) -> None:
     for other in others:
-        await one.people.trust(did_key(other.people.view.me), petname=None)
+        await one.social.people.trust(did_key(other.social.people.view.me), petname=None)
 
 
 async def detail(daemon: Daemon, item: str) -> ItemDetail:
-    return await daemon.items.show(item, fetch=False, timeout_s=1)
+    return await daemon.library.items.show(item, fetch=False, timeout_s=1)
 
 
 async def comments(person: Inside, item: str) -> set[tuple[str, str]]:
@@ -46,7 +46,7 @@ async def until_said(item: str, said: set[tuple[str, str]], *people: Inside) -> 
 
 async def shared_note(a: Daemon, *readers: Inside) -> str:
     """Anna's note for trusted people, once its readers have it."""
-    note = await a.items.publish(PublishRequest(text="# Birds\n\nSeen by the river."))
+    note = await a.library.items.publish(PublishRequest(text="# Birds\n\nSeen by the river."))
     for reader in readers:
         await until("the note", lambda reader=reader: "Birds" in titles(reader))  # type: ignore[misc]
     return note.id
@@ -84,19 +84,19 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
             await dial(o, b)
             note = await shared_note(a, bruno, chiara)
         # Chiara is away while it happens.
-        written = await b.remarks.comment(note, CommentRequest(WORDS))
+        written = await b.library.remarks.comment(note, CommentRequest(WORDS))
         assert written.readers == 1
         assert "Anna gets it, and passes it on with your name" in written.warnings[0]
-        await b.remarks.rate(note, 2)
-        await b.remarks.tag(note, TagRequest((TAG,)))
+        await b.library.remarks.rate(note, 2)
+        await b.library.remarks.tag(note, TagRequest((TAG,)))
         await until_said(note, {("Bruno", WORDS)}, anna)
         async with chiara.running() as c, dora.running() as d:
             await dial(c, a)
             await until_said(note, {("Bruno", WORDS)}, chiara)
             [shown] = (await detail(c, note)).comments
-            assert (shown.id, shown.author) == (written.id, did_key(b.people.view.me))
+            assert (shown.id, shown.author) == (written.id, did_key(b.social.people.view.me))
             assert shown.author_claimed
-            await c.remarks.comment(shown.id, CommentRequest(REPLY))
+            await c.library.remarks.comment(shown.id, CommentRequest(REPLY))
             both = {("Bruno", WORDS), ("Chiara", REPLY)}
             await until_said(note, both, anna, bruno)
             # They are strangers to each other, and yet Bruno is told of the answer.
@@ -125,11 +125,11 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
                 assert not tap.came(part)
                 assert not on_disk(otto, part)
 
-            await b.items.edit(written.id, EditRequest(text=CHANGED))
+            await b.library.items.edit(written.id, EditRequest(text=CHANGED))
             await until_said(note, {("Bruno", CHANGED), ("Chiara", REPLY)}, anna, bruno, chiara, dora)
             for reader in (chiara, dora):
                 await until("the first words to go", lambda r=reader: not on_disk(r, WORDS.encode()))  # type: ignore[misc]
-            await b.items.retract(written.id)
+            await b.library.items.retract(written.id)
             await until_said(note, {("Chiara", REPLY)}, anna, bruno, chiara, dora)
             for reader in (anna, bruno, chiara, dora):
                 for text in (WORDS, CHANGED):
@@ -143,14 +143,14 @@ async def test_what_came_before_a_restart_is_passed_on_after_it(tmp_path: Path) 
     async with bruno.running() as b, chiara.running() as c:
         async with anna.running() as a:
             # As if the daemon ended between the two.
-            a.remark_relay.look_for_work = lambda: None  # type: ignore[method-assign]
+            a.library.remark_relay.look_for_work = lambda: None  # type: ignore[method-assign]
             await trust(a, b, c)
             await trust(b, a)
             await trust(c, a)
             await dial(b, a)
             await dial(c, a)
             note = await shared_note(a, bruno, chiara)
-            await b.remarks.comment(note, CommentRequest(WORDS))
+            await b.library.remarks.comment(note, CommentRequest(WORDS))
             await until_said(note, {("Bruno", WORDS)}, anna)
         async with anna.running() as a:
             await dial(c, a)

@@ -32,14 +32,14 @@ def held(one: Inside, kind: str | None = None) -> set[bytes]:
 
 
 async def meet(ann: Daemon, ben: Daemon) -> None:
-    await ben.network.dial("127.0.0.1", ann.network.port)
+    await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
 
 
 async def in_step(*daemons: Daemon) -> None:
     for daemon in daemons:
         await until("a peer", lambda d=daemon: len(d.sync.peers()) == 1)  # type: ignore[misc]
     for daemon in daemons:
-        [peer] = daemon.sync.peers().values()
+        [peer] = daemon.network.sync.peers().values()
         await peer.in_step.wait()
 
 
@@ -47,7 +47,7 @@ async def hear(ann: Inside, vera: Liar, notes: Sequence[Record]) -> None:
     """Vera connects, pushes what she wrote, and leaves when it is there."""
     await vera.party.start()
     try:
-        link = await vera.party.network.dial("127.0.0.1", ann.daemon.network.port)
+        link = await vera.party.network.dial("127.0.0.1", ann.daemon.network.channel.port)
         await vera.push(link, notes)
         await until("Vera's notes", lambda: len(held(ann, "note")) == len(notes))
     finally:
@@ -74,18 +74,20 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
     ann, ben, vera = Inside("Ann", tmp_path), Inside("Ben", tmp_path), Liar("vera")
     ben.offset = TEN_MINUTES
     async with ann.running() as a, ben.running() as b:
-        await a.people.trust(did_key(b.people.view.me), petname="Ben")
-        await b.people.trust(did_key(a.people.view.me), petname="Ann")
+        await a.social.people.trust(did_key(b.social.people.view.me), petname="Ben")
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
         for daemon in (a, b):
-            await daemon.people.trust(did_key(vera.party.author), petname="Vera")
+            await daemon.social.people.trust(did_key(vera.party.author), petname="Vera")
         of_vera = [vera.note(f"Vera's {number}", time=ann.now() - number) for number in range(3)]
         await hear(ann, vera, of_vera)
-        items = a.items
+        items = a.library.items
         for number in range(6):
             await items.publish(PublishRequest(text=f"# Note {number}\n\ntext", audience="public"))
         gone = await items.publish(PublishRequest(text="# Gone\n\ntext", audience="public"))
         await items.publish(PublishRequest(text="# Sealed\n\ntext"))
-        await b.items.publish(PublishRequest(text="# Of Ben's, from ten minutes ahead", audience="public"))
+        await b.library.items.publish(
+            PublishRequest(text="# Of Ben's, from ten minutes ahead", audience="public")
+        )
         keys = ann.env.keys
         fleeting = sign_record(
             author=keys.author, key=keys.device_key, time=ann.now(), kind="note", body=Item(title="Fleeting"),
@@ -99,7 +101,7 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
         await until("the retraction", lambda: held(ben, "retraction") == held(ann, "retraction") != set())
 
     async with ben.running() as b:
-        await b.people.block("Vera")
+        await b.social.people.block("Vera")
         assert held(ben, "note").isdisjoint(record.id for record in of_vera)
 
         def raise_floor(db: sqlite3.Connection) -> None:

@@ -87,8 +87,8 @@ def test_a_page_keeps_its_address_until_it_is_retracted(ann: Node, tmp_path: Pat
 async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) -> None:
     site, cem = tmp_path / "site", Inside("Cem", tmp_path)
     async with cem.running() as daemon:
-        await daemon.items.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
-        exports = Exports(cem.env, daemon.people, daemon.items.contents)
+        await daemon.library.items.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
+        exports = Exports(cem.env, daemon.social.people, daemon.library.items.contents)
         steps = exports.site(SiteRequest(str(site)))
         await anext(steps)
         await steps.aclose()

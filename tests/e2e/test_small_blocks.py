@@ -35,7 +35,7 @@ async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
 
     friend.party.answer = answer
     async with ann.running() as daemon:
-        await daemon.people.trust(did_key(friend.party.author), petname="friend")
+        await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         async with linked(friend, daemon) as link:
             yield ann, friend, link
 
@@ -56,7 +56,7 @@ async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(
         before = ann.env.store.commits
         await friend.push(link, notes)
         await until("the texts to come", lambda: len(complete(ann)) == len(texts))
-        await until("the false sketch to be found", lambda: bool(ann.daemon.people.view.doubted))
+        await until("the false sketch to be found", lambda: bool(ann.daemon.social.people.view.doubted))
         assert friend.party.heard.blocks == []
         assert ann.env.store.commits - before < 30
 
@@ -65,7 +65,9 @@ async def test_a_text_of_another_size_than_its_record_says_is_not_kept(tmp_path:
     async with with_friend(tmp_path) as (ann, friend, link):
         payload = replace(friend.text("high water"), size=4)
         await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
-        await until("the text to count as withheld", lambda: bool(ann.daemon.fetcher.withheld.records))
+        await until(
+            "the text to count as withheld", lambda: bool(ann.daemon.network.fetcher.withheld.records)
+        )
         assert complete(ann) == []
 
 
@@ -83,7 +85,7 @@ async def test_a_wrong_block_ends_the_connection(tmp_path: Path) -> None:
 async def test_a_friend_gets_what_they_may_see_and_what_fits_and_a_stranger_nothing(tmp_path: Path) -> None:
     async with with_friend(tmp_path) as (ann, _, link), linked(Liar("stranger"), ann.daemon) as other:
         for number, audience in enumerate(["private", *["public"] * 4]):
-            await ann.daemon.items.publish(
+            await ann.daemon.library.items.publish(
                 PublishRequest(text=f"{number}\n" + "tide " * 12_000, audience=audience)
             )
         cids = complete(ann)
@@ -107,7 +109,7 @@ async def test_a_text_that_its_author_gives_over_http_does_not_wait_for_other_pe
 
     async with with_friend(tmp_path) as (ann, friend, link):
         friend.party.answer, other.party.answer = without_get, with_nothing
-        await ann.daemon.people.trust(did_key(other.party.author), petname="other")
+        await ann.daemon.social.people.trust(did_key(other.party.author), petname="other")
         async with linked(other, ann.daemon):
             payload = friend.text("high")
             await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])

@@ -31,13 +31,13 @@ async def remove(
     at: Inside, lost: Inside, *, since: int | None = None, by_date: bool = False, dry_run: bool = False
 ) -> RemovedDevice:
     request = RemoveDeviceRequest(since, by_date, dry_run, force=True)
-    return await at.daemon.device_removal.remove_device(lost.env.keys.device.hex(), request)
+    return await at.daemon.network.device_removal.remove_device(lost.env.keys.device.hex(), request)
 
 
 async def until_removed(lost: Inside, friend: Inside) -> None:
     gone = (lost.env.keys.author, lost.env.keys.device)
     await until("the removal", lambda: friend.env.store.read_now(lambda db: is_complete(db, *gone)))
-    await until("its effect", lambda: gone in friend.daemon.people.view.removed)
+    await until("its effect", lambda: gone in friend.daemon.social.people.view.removed)
 
 
 async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(tmp_path: Path) -> None:
@@ -49,7 +49,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
         async with chiara.running():
             await befriend(laptop, bruno)
             await befriend(laptop, chiara)
-            await b.circles.new("choir", CircleRequest(("Anna",)))
+            await b.social.circles.new("choir", CircleRequest(("Anna",)))
             await note(laptop, "Open", "public")
             await note(laptop, "Sealed")
             erased = await note(laptop, "Erased")
@@ -59,18 +59,20 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
         async with desk.running() as a:
             await dial(a, b)
             await until_titles(honest, desk)
-            await until("the circle", lambda: bool(a.people.view.circles and thief.people.view.circles))
+            await until(
+                "the circle", lambda: bool(a.social.people.view.circles and thief.social.people.view.circles)
+            )
             lost = desk.now()
             await until("the theft", lambda: desk.now() > lost)
 
             await note(laptop, "Forged", "public")
-            await thief.items.retract(erased)
-            await thief.people.vouch("Chiara", withdraw=False)
+            await thief.library.items.retract(erased)
+            await thief.social.people.vouch("Chiara", withdraw=False)
             laptop.offset = -60_000
             await note(laptop, "Dated back")
             laptop.offset = 0
             await until_titles({"Open", "Sealed", "Forged", "Dated back"}, bruno, desk)
-            await until("the vouch", lambda: chiara.env.keys.author in b.people.view.near)
+            await until("the vouch", lambda: chiara.env.keys.author in b.social.people.view.near)
 
             by_date = await remove(desk, laptop, since=lost, by_date=True, dry_run=True)
             assert "Dated back" in {one.title for one in by_date.last_kept}
@@ -78,17 +80,17 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             assert {"Forged", "Dated back"} <= {one.title for one in done.last_deleted}
             assert done.trusted == ("Bruno", "Chiara")
             await until_titles({"Open", "Sealed"}, bruno, desk)
-            await until("the vouch to go", lambda: chiara.env.keys.author not in b.people.view.near)
-            await until("the thief to be cut off", lambda: not thief.sync.peers())
+            await until("the vouch to go", lambda: chiara.env.keys.author not in b.social.people.view.near)
+            await until("the thief to be cut off", lambda: not thief.network.sync.peers())
             with pytest.raises(ChannelError, match="removed by its owner"):
                 await dial(b, thief)
-            [choir] = b.people.view.circles
+            [choir] = b.social.people.view.circles
             for writer, audience in ((a, "trusted"), (a, "private"), (b, "trusted"), (b, choir)):
-                assert (await writer.publisher.epoch(audience)).tag not in keys_at(laptop)
+                assert (await writer.library.publisher.epoch(audience)).tag not in keys_at(laptop)
 
             # A new friend meets the thief first.
             async with dario.running() as d:
-                await d.people.trust(key(a), petname="Anna")
+                await d.social.people.trust(key(a), petname="Anna")
                 await dial(d, thief)
                 await until("the forgery", lambda: "Forged" in titles(dario))
                 await dial(d, a)
@@ -116,8 +118,8 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
         shutil.copytree(laptop.folder, restored.folder)
         lost = laptop.now()
         async with laptop.running() as thief:
-            await thief.people.trust(did_key(MALLORY), petname="Mallory")
-            await thief.items.retract(erased)
+            await thief.social.people.trust(did_key(MALLORY), petname="Mallory")
+            await thief.library.items.retract(erased)
             await until_titles({"Shared"}, bruno)
             await until_state_is_kept(laptop, bruno)
 
@@ -125,7 +127,7 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
         async with new.running() as a:
             await dial(a, b)
             await until_titles({"Shared"}, new)
-            await until("the thief's state", lambda: MALLORY in a.people.view.trusted)
+            await until("the thief's state", lambda: MALLORY in a.social.people.view.trusted)
             assert (await remove(new, laptop, since=lost)).trusted == ("Bruno",)
             await until_removed(laptop, bruno)
 
@@ -154,7 +156,7 @@ async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path)
         [held] = laptop.env.store.read_now(lambda db: of_kind(db, "note", me))
     async with desk.running() as a:
         assert "content" not in str((await remove(desk, laptop, dry_run=True)).warnings)
-        await a.sync.take_packed([held.record.block], me)
+        await a.network.sync.take_packed([held.record.block], me)
         assert "lacks the content of 1 " in str((await remove(desk, laptop, dry_run=True)).warnings)
 
 
@@ -164,17 +166,17 @@ async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_pa
     async with desk.running() as a:
         async with bruno.running():
             await befriend(desk, bruno)
-        await a.circles.new("garden", CircleRequest(("Bruno",)))
+        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
         await join(laptop, desk)
         async with laptop.running() as thief:
-            await until("the circle", lambda: bool(thief.people.view.circles))
-            [garden], lost = a.people.view.circles, desk.now()
+            await until("the circle", lambda: bool(thief.social.people.view.circles))
+            [garden], lost = a.social.people.view.circles, desk.now()
             await until("the theft", lambda: desk.now() > lost)
-            await thief.circles.add("garden", CircleRequest((did_key(MALLORY),)))
-            await until("the intruder", lambda: MALLORY in a.people.view.readers(garden))
+            await thief.social.circles.add("garden", CircleRequest((did_key(MALLORY),)))
+            await until("the intruder", lambda: MALLORY in a.social.people.view.readers(garden))
         honest = await note(desk, "Meanwhile", "garden")
         await remove(desk, laptop, since=lost)
-        await a.items.edit(honest, EditRequest(text="# Again"))
+        await a.library.items.edit(honest, EditRequest(text="# Again"))
         async with bruno.running() as b:
             await dial(b, a)
             await until_titles({"Again"}, bruno)
@@ -186,33 +188,36 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
     async with desk.running() as a, bruno.running() as b, chiara.running():
         await befriend(desk, bruno)
         await befriend(chiara, bruno)
-        await a.circles.new("garden", CircleRequest(("Bruno",)))
-        [garden], his = a.people.view.circles, await note(bruno, "His")
+        await a.social.circles.new("garden", CircleRequest(("Bruno",)))
+        [garden], his = a.social.people.view.circles, await note(bruno, "His")
         await join(laptop, desk)
         async with laptop.running() as thief:
-            await until("the circle", lambda: bool(thief.people.view.circles))
+            await until("the circle", lambda: bool(thief.social.people.view.circles))
             await note(laptop, "Beds", "garden")
             await until_titles({"His", "Beds"}, desk, laptop, bruno)
-            await thief.remarks.comment(his, CommentRequest("kind"))
+            await thief.library.remarks.comment(his, CommentRequest("kind"))
             await until("the comment", lambda: comments(desk) == comments(chiara) == {"kind"})
             lost = desk.now()
             await until("the theft", lambda: desk.now() > lost)
-            await thief.remarks.comment(his, CommentRequest("rude"))
-            await thief.circles.add("garden", CircleRequest((did_key(MALLORY),)))
+            await thief.library.remarks.comment(his, CommentRequest("rude"))
+            await thief.social.circles.add("garden", CircleRequest((did_key(MALLORY),)))
             await until(
-                "the intruder", lambda: all(MALLORY in one.people.view.readers(garden) for one in (a, b))
+                "the intruder",
+                lambda: all(MALLORY in one.social.people.view.readers(garden) for one in (a, b)),
             )
             await until("the thief's comment", lambda: "rude" in comments(chiara))
 
             await remove(desk, laptop, since=lost)
             await note(desk, "Afterwards", "garden")
             await until_titles({"His", "Beds", "Afterwards"}, bruno)
-            await until("the intruder to go", lambda: MALLORY not in b.people.view.readers(garden))
+            await until("the intruder to go", lambda: MALLORY not in b.social.people.view.readers(garden))
             # Chiara does not know Anna, and never gets the removal.
             await until("the comment to go", lambda: comments(chiara) == {"kind"})
-            await until("the thief to be cut off", lambda: bruno.env.keys.device not in thief.sync.peers())
+            await until(
+                "the thief to be cut off", lambda: bruno.env.keys.device not in thief.network.sync.peers()
+            )
             for writer in (a, b):
-                assert (await writer.publisher.epoch(garden)).tag not in keys_at(laptop)
+                assert (await writer.library.publisher.epoch(garden)).tag not in keys_at(laptop)
             assert titles(laptop) == {"His", "Beds"}
 
 
@@ -221,7 +226,7 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
     async with bruno.running() as b:
         async with laptop.running() as a:
             await befriend(laptop, bruno)
-            await a.circles.new("garden", CircleRequest((did_key(Person("Chiara").author),)))
+            await a.social.circles.new("garden", CircleRequest((did_key(Person("Chiara").author),)))
             await until_state_is_kept(laptop, bruno)
             keys = keys_at(laptop)
         type_words(new, laptop)
@@ -229,7 +234,9 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
             await dial(a, b)
             await until("the keys", lambda: keys <= keys_at(new))
             with pytest.raises(DomainError, match=r"garden.* is not here yet"):
-                await a.device_removal.remove_device(laptop.env.keys.device.hex(), RemoveDeviceRequest())
+                await a.network.device_removal.remove_device(
+                    laptop.env.keys.device.hex(), RemoveDeviceRequest()
+                )
 
 
 async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
@@ -241,13 +248,13 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
             await note(laptop, "Here", "public")
             await until_titles({"Here"}, desk)
         await remove(desk, laptop)
-        assert not (await a.report.status()).removed
+        assert not (await a.faces.report.status()).removed
         me = desk.env.keys.author
         removal = desk.env.store.read_now(lambda db: list(of_kind(db, "retraction", me)))
     async with laptop.running() as removed:
-        await removed.sync.take_packed([one.record.block for one in removal], me)
+        await removed.network.sync.take_packed([one.record.block for one in removal], me)
         await until_removed(laptop, laptop)
-        assert (await removed.report.status()).removed
+        assert (await removed.faces.report.status()).removed
 
 
 async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
@@ -256,10 +263,12 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
         type_words(desk, laptop)
         async with desk.running() as other:
             await dial(other, a)
-            await until("the other device", lambda: a.people.view.names[a.people.view.me] == "Desk")
-        await until("its end", lambda: not a.sync.peers())
-        words, device = await a.identity.recovery_words(), desk.env.keys.device.hex()
-        await a.identity.remove_author_secret()
+            await until(
+                "the other device", lambda: a.social.people.view.names[a.social.people.view.me] == "Desk"
+            )
+        await until("its end", lambda: not a.network.sync.peers())
+        words, device = await a.library.identity.recovery_words(), desk.env.keys.device.hex()
+        await a.library.identity.remove_author_secret()
         for ref, request, said in (
             ("this", RemoveDeviceRequest(words=words), "cannot remove itself"),
             ("attic", RemoveDeviceRequest(words=words), "no device of yours"),
@@ -268,7 +277,10 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
             (device, RemoveDeviceRequest(since=2 * laptop.now(), words=words), "in the future"),
         ):
             with pytest.raises(DomainError, match=said):
-                await a.device_removal.remove_device(ref, request)
-            assert not a.people.view.removed
-        await a.device_removal.remove_device(device, RemoveDeviceRequest(words=words))
-        assert [one.removed is not None for one in (await a.devices.devices()).devices] == [False, True]
+                await a.network.device_removal.remove_device(ref, request)
+            assert not a.social.people.view.removed
+        await a.network.device_removal.remove_device(device, RemoveDeviceRequest(words=words))
+        assert [one.removed is not None for one in (await a.network.devices.devices()).devices] == [
+            False,
+            True,
+        ]

@@ -16,8 +16,8 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
-from pknd import daemon as daemon_module
 from pknd.daemon import Daemon
+from pknd.network import wiring
 from pknd.network.channel.network import Network
 from pknd.storage.store.records.ingest import ingest
 from tests.support.inside import Inside, until
@@ -28,7 +28,7 @@ from tests.support.titles import found_titles
 async def speaking(one: Inside, versions: tuple[int, int]) -> AsyncIterator[Daemon]:
     """A daemon whose channel speaks the versions from the first to the second."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(daemon_module, "Network", partial(Network, versions=versions))
+        patch.setattr(wiring, "Network", partial(Network, versions=versions))
         async with one.running() as daemon:
             yield daemon
 
@@ -38,11 +38,11 @@ async def test_a_program_that_speaks_a_further_version_shares_everything_with_th
 ) -> None:
     old, new = Inside("Old", tmp_path), Inside("New", tmp_path)
     async with old.running() as a, speaking(new, (LEAST_VERSION, GREATEST_VERSION + 1)) as b:
-        await a.people.trust(did_key(b.people.view.me), petname="New")
-        await b.people.trust(did_key(a.people.view.me), petname="Old")
-        await a.items.publish(PublishRequest(text="# From the older\n\nmolluscs", audience="public"))
-        await b.items.publish(PublishRequest(text="# From the newer\n\nmolluscs"))
-        link = await b.network.dial("127.0.0.1", a.network.port)
+        await a.social.people.trust(did_key(b.social.people.view.me), petname="New")
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Old")
+        await a.library.items.publish(PublishRequest(text="# From the older\n\nmolluscs", audience="public"))
+        await b.library.items.publish(PublishRequest(text="# From the newer\n\nmolluscs"))
+        link = await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         assert link.peer.version == GREATEST_VERSION
         both = ["From the newer", "From the older"]
         for one, daemon in ((old, a), (new, b)):
@@ -62,11 +62,11 @@ async def test_programs_without_a_version_in_common_say_what_to_do_and_speak_wit
     old, new, both = Inside("Old", tmp_path), Inside("New", tmp_path), Inside("Both", tmp_path)
     async with speaking(old, (1, 1)) as a, speaking(new, (2, 2)) as b, speaking(both, (1, 2)) as c:
         with pytest.raises(ChannelError, match="update the older program") as raised:
-            await a.network.dial("127.0.0.1", b.network.port)
+            await a.network.channel.dial("127.0.0.1", b.network.channel.port)
         assert raised.value.code is CloseCode.NO_COMMON_VERSION
-        link = await a.network.dial("127.0.0.1", c.network.port)
+        link = await a.network.channel.dial("127.0.0.1", c.network.channel.port)
         assert link.peer.version == 1
-        link = await b.network.dial("127.0.0.1", c.network.port)
+        link = await b.network.channel.dial("127.0.0.1", c.network.channel.port)
         assert link.peer.version == 2
 
 
@@ -75,14 +75,14 @@ async def test_what_a_newer_program_adds_to_a_record_is_kept_and_passed_on_by_th
 ) -> None:
     old, new = Inside("Old", tmp_path), Inside("New", tmp_path)
     async with old.running() as a, speaking(new, (LEAST_VERSION, GREATEST_VERSION + 1)) as b:
-        await a.people.trust(did_key(b.people.view.me), petname="New")
+        await a.social.people.trust(did_key(b.social.people.view.me), petname="New")
         keys = new.env.keys
         record = sign_record(
             author=keys.author, key=keys.device_key, time=new.now(), kind="note",
             body=Item(title="With a field of tomorrow"), extra={"mood": "bright"},
         )  # fmt: skip
         await new.env.store.write(lambda db: ingest(db, record, now=new.now()))
-        await a.network.dial("127.0.0.1", b.network.port)
+        await a.network.channel.dial("127.0.0.1", b.network.channel.port)
         await until("the note", lambda: len(noted(old)) == 1)
         [(block,)] = old.env.store.read_now(
             lambda db: db.execute("SELECT block FROM record WHERE kind = 'note'").fetchall()

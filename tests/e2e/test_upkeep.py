@@ -44,22 +44,22 @@ async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, 
     async with anna.running() as a, bruno.running() as b, xenia.running() as x:
         await befriend(anna, bruno)
         await befriend(anna, xenia)
-        await a.circles.new("team", CircleRequest(("Bruno", "Xenia")))
-        await until("the circle", lambda: bool(b.people.view.circles and x.people.view.circles))
-        page = await b.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
+        await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
+        await until("the circle", lambda: bool(b.social.people.view.circles and x.social.people.view.circles))
+        page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
         await until_read(xenia, "Plan")
-        await x.remarks.comment(page.id, CommentRequest("Beans too."))
-        await x.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        await x.library.remarks.comment(page.id, CommentRequest("Beans too."))
+        await x.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
         await note(xenia, "Minutes", "team")
         await until_read(bruno, "Our plan", "Minutes")
         if parting == "remove":
-            await a.circles.remove("team", CircleRequest(("Xenia",)))
-            await until("Bruno to learn it", lambda: not b.people.view.companions)
+            await a.social.circles.remove("team", CircleRequest(("Xenia",)))
+            await until("Bruno to learn it", lambda: not b.social.people.view.companions)
         else:
-            await (x.circles.leave if parting == "leave" else a.circles.delete)("team")
-        await until("Xenia to be out", lambda: not x.people.view.circles)
-        await a.people.untrust("Xenia")
-        await x.people.untrust("Anna")
+            await (x.social.circles.leave if parting == "leave" else a.social.circles.delete)("team")
+        await until("Xenia to be out", lambda: not x.social.people.view.circles)
+        await a.social.people.untrust("Xenia")
+        await x.social.people.untrust("Anna")
     await expect_nothing_lost(anna, bruno, xenia)
 
 
@@ -73,9 +73,11 @@ async def test_a_letter_a_bundle_and_a_commented_item_stay_and_a_passer_by_goes(
                 item = await note(stranger, title, audience)
                 await until(title, lambda title=title: title in titles(anna))  # type: ignore[misc]
             if title == "Commented":
-                await a.remarks.comment(item, CommentRequest("Good."))
-        await a.sync.take_packed([packer.device_record().block, packer.note("Packed").block], packer.author)
-        await until("all to leave", lambda: not a.network.authors())
+                await a.library.remarks.comment(item, CommentRequest("Good."))
+        await a.network.sync.take_packed(
+            [packer.device_record().block, packer.note("Packed").block], packer.author
+        )
+        await until("all to leave", lambda: not a.network.channel.authors())
         for days in (31, 366):
             await keep_up(anna, days)
             await until_titles({"Letter", "Commented", "Packed"}, anna)
@@ -85,11 +87,11 @@ async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(tmp_path: Pa
     anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
     notes = [bruno.note(f"Note {number}").block for number in range(STRANGER_RECORDS + 10)]
     async with anna.running() as a:
-        await a.people.trust(did_key(bruno.author), petname=None)
-        await a.sync.take_packed([bruno.device_record().block, *notes[1:]], bruno.author)
-        await a.people.untrust(did_key(bruno.author))
+        await a.social.people.trust(did_key(bruno.author), petname=None)
+        await a.network.sync.take_packed([bruno.device_record().block, *notes[1:]], bruno.author)
+        await a.social.people.untrust(did_key(bruno.author))
         await keep_up(anna, 366)
-        await a.sync.take_packed(notes[:1], bruno.author)
+        await a.network.sync.take_packed(notes[:1], bruno.author)
         assert rows(anna, "SELECT count(*) FROM document") == {(len(notes),)}
 
 
@@ -98,9 +100,9 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
     async with anna.running() as a:
         for audience in ("private", "trusted", "public"):
             await note(anna, audience, audience)
-        await a.invitations.invite(InviteRequest())
+        await a.network.invitations.invite(InviteRequest())
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY
-            await a.invitations.invite(InviteRequest())
-            assert [one.state for one in (await a.invitations.invitations()).invitations] == states
+            await a.network.invitations.invite(InviteRequest())
+            assert [one.state for one in (await a.network.invitations.invitations()).invitations] == states
     await expect_nothing_lost(anna)

@@ -16,7 +16,7 @@ from tests.support.liar import Liar
 
 async def refusal(liar: Liar, daemon: Daemon) -> str:
     with pytest.raises(ChannelError) as refused:
-        await liar.party.network.dial("127.0.0.1", daemon.network.port)
+        await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
     assert refused.value.code is CloseCode.BLOCKED
     return refused.value.reason
 
@@ -27,17 +27,17 @@ async def test_a_violation_is_remembered_across_a_restart_and_forgotten_in_time(
     await honest.party.start()
     try:
         async with ann.running() as daemon:
-            link = await liar.party.network.dial("127.0.0.1", daemon.network.port)
+            link = await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
             await liar.push(link, [])
             await link.send(m.Push(liar.hash_for(link), (b"no record",)))
             await until("the end of the connection", lambda: link.ended is not None)
             assert link.ended is not None and link.ended.code is CloseCode.BAD_RECORD
             assert "broke the protocol" in await refusal(liar, daemon)
-            await honest.party.network.dial("127.0.0.1", daemon.network.port)
+            await honest.party.network.dial("127.0.0.1", daemon.network.channel.port)
         async with ann.running() as daemon:
             assert "broke the protocol" in await refusal(liar, daemon)
             ann.offset = FIRST_REFUSAL_MS
-            link = await liar.party.network.dial("127.0.0.1", daemon.network.port)
+            link = await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
             assert link.peer.device == ann.env.keys.device
     finally:
         await liar.party.network.stop()

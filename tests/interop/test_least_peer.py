@@ -14,10 +14,10 @@ from tests.support.titles import listed_titles
 async def test_a_peer_with_the_least_publishes_and_gets_what_is_new(tmp_path: Path) -> None:
     ann, least = Inside("Ann", tmp_path), LeastPeer("From another program")
     async with ann.running() as daemon:
-        talk = asyncio.create_task(least.run(daemon.network.port))
+        talk = asyncio.create_task(least.run(daemon.network.channel.port))
 
         await until_so("the note of the other program", lambda: listed_titles(daemon), {least.title})
-        await daemon.items.publish(PublishRequest(text="# Tides\n\nTwelfths.", audience="public"))
+        await daemon.library.items.publish(PublishRequest(text="# Tides\n\nTwelfths.", audience="public"))
         await until(
             "the daemon's note to arrive",
             lambda: any(record.get("title") == "Tides" for record in least.records.values()),

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from zeroconf import NotRunningException
 
-from pknd.loops import kept_up
+from pknd.base.tasks import kept_up
 from pknd.storage.store.errors import DiskFull
 
 

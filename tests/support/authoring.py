@@ -30,13 +30,13 @@ async def friends(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon]]:
     """Ann and Ben, who trust each other and are connected."""
     async with Inside("Ann", folder).running() as ann, Inside("Ben", folder).running() as ben:
         for one, other, name in ((ann, ben, "Ben"), (ben, ann, "Ann")):
-            await one.people.trust(did_key(other.people.view.me), petname=name)
-        await ben.network.dial("127.0.0.1", ann.network.port)
+            await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
+        await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
         yield ann, ben
 
 
 async def seen(daemon: Daemon, ref: str) -> ItemDetail:
-    return await daemon.items.show(ref, fetch=True, timeout_s=5)
+    return await daemon.library.items.show(ref, fetch=True, timeout_s=5)
 
 
 async def reaches(daemon: Daemon, written: Published) -> None:
@@ -59,7 +59,9 @@ async def refused(act: Awaitable[object], code: str) -> str:
 
 
 async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
-    return [update async for update in daemon.queries.query(QueryRequest(query=words))][-1].result.hits
+    return [update async for update in daemon.library.queries.query(QueryRequest(query=words))][
+        -1
+    ].result.hits
 
 
 async def finds(daemon: Daemon, words: str, *titles: str) -> None:
@@ -70,4 +72,6 @@ async def finds(daemon: Daemon, words: str, *titles: str) -> None:
 
 
 async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
-    return await daemon.items.publish(PublishRequest(url=url, audience=audience, text=note, fetch=True))
+    return await daemon.library.items.publish(
+        PublishRequest(url=url, audience=audience, text=note, fetch=True)
+    )

@@ -22,7 +22,7 @@ async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Link]:
     """The liar's end of a connection to a daemon."""
     await liar.party.start()
     try:
-        yield await liar.party.network.dial("127.0.0.1", daemon.network.port)
+        yield await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
     finally:
         await liar.party.network.stop()
 
@@ -39,7 +39,7 @@ class Tap:
     blocks: list[bytes] = field(default_factory=list)
 
     def listen(self, daemon: Daemon) -> None:
-        network: Any = daemon.network
+        network: Any = daemon.network.channel
         make_link, fetch = network._link, network._fetch
 
         def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Link:
@@ -71,10 +71,10 @@ def on_disk(person: Inside, words: bytes) -> bool:
 
 
 async def dial(one: Daemon, other: Daemon) -> Link:
-    return await one.network.dial("127.0.0.1", other.network.port)
+    return await one.network.channel.dial("127.0.0.1", other.network.channel.port)
 
 
 async def in_step(daemon: Daemon, *, peers: int) -> None:
-    await until("all peers", lambda: len(daemon.sync.peers()) == peers)
-    for peer in daemon.sync.peers().values():
+    await until("all peers", lambda: len(daemon.network.sync.peers()) == peers)
+    for peer in daemon.network.sync.peers().values():
         await peer.in_step.wait()

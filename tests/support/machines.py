@@ -23,7 +23,9 @@ def another_machine(first: Inside, name: str = "laptop") -> Inside:
 async def join(new: Inside, first: Inside, invitation: str | None = None) -> None:
     """Make a home, whose daemon does not run, a device of a running one."""
     if invitation is None:
-        invitation = (await first.daemon.device_invitations.invite_device(InviteDeviceRequest())).invitation
+        invitation = (
+            await first.daemon.network.device_invitations.invite_device(InviteDeviceRequest())
+        ).invitation
     read = device_invitation(invitation, now=new.now())
     await DeviceJoin(open_home(new.folder), read, new.now(), os.urandom).run()
 
@@ -42,14 +44,14 @@ async def meet(one: Inside, other: Inside) -> None:
 
 
 async def befriend(one: Inside, other: Inside) -> None:
-    await one.daemon.people.trust(key(other), petname=other.name)
-    await other.daemon.people.trust(key(one), petname=one.name)
+    await one.daemon.social.people.trust(key(other), petname=other.name)
+    await other.daemon.social.people.trust(key(one), petname=one.name)
     await meet(one, other)
 
 
 async def write(person: Inside, title: str, audience: str | None = None) -> str:
     request = PublishRequest(text=f"All about {title}.\n", title=title, audience=audience)
-    return (await person.daemon.items.publish(request)).id
+    return (await person.daemon.library.items.publish(request)).id
 
 
 async def until_read(person: Inside, *wanted: str) -> None:
@@ -67,7 +69,7 @@ async def until_read(person: Inside, *wanted: str) -> None:
 async def until_same_state(*machines: Inside) -> None:
     for one in machines:
         # Changes of the last moment may not be signed yet.
-        await one.daemon.exchange.begin_sharing()
+        await one.daemon.network.exchange.begin_sharing()
     await until(
         "one state", lambda: len({frozenset(one.env.store.read_now(setting_blocks)) for one in machines}) == 1
     )

@@ -43,7 +43,7 @@ async def anna(tmp_path: Path) -> AsyncIterator[Inside]:
 
 @pytest.fixture
 async def browser(anna: Inside) -> AsyncIterator[Browser]:
-    invitation = await anna.daemon.browser.open()
+    invitation = await anna.daemon.faces.browser.open()
     address = invitation.partition("/enter/")[0]
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
         async with session.get(invitation) as answer:
@@ -52,4 +52,4 @@ async def browser(anna: Inside) -> AsyncIterator[Browser]:
 
 
 async def published(anna: Inside, text: str, audience: str | None = None) -> str:
-    return (await anna.daemon.items.publish(PublishRequest(text=text, audience=audience))).item
+    return (await anna.daemon.library.items.publish(PublishRequest(text=text, audience=audience))).item

@@ -8,7 +8,6 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Comment
 from pknd.daemon import Daemon
-from pknd.loops import Upkeep
 from pknd.social.people.recovery_writer import is_written
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import recover_keys
@@ -22,7 +21,7 @@ DAY = 24 * 3_600_000
 
 
 def key(daemon: Daemon) -> str:
-    return did_key(daemon.people.view.me)
+    return did_key(daemon.social.people.view.me)
 
 
 def comments(person: Inside) -> set[str]:
@@ -32,7 +31,9 @@ def comments(person: Inside) -> set[str]:
 
 async def note(person: Inside, title: str, audience: str = "trusted") -> str:
     return (
-        await person.daemon.items.publish(PublishRequest(text=f"# {title}\n\ntext", audience=audience))
+        await person.daemon.library.items.publish(
+            PublishRequest(text=f"# {title}\n\ntext", audience=audience)
+        )
     ).id
 
 
@@ -71,7 +72,5 @@ def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]
 
 async def keep_up(person: Inside, days: int) -> None:
     person.offset, daemon = days * DAY, person.daemon
-    await daemon.people.refresh()
-    await Upkeep(
-        person.env, daemon.people, daemon.recovery, daemon.retention, daemon.dialer, daemon.candidates
-    ).once()
+    await daemon.social.people.refresh()
+    await daemon.network.maintain()

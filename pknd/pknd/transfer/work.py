@@ -12,6 +12,7 @@ from pathlib import Path
 from pkn_protocol.control.feeds import AddFeedRequest
 from pkn_protocol.control.work import (
     FoundExport,
+    ImportedBundle,
     ImportRequest,
     ImportSummary,
     Progress,
@@ -21,6 +22,7 @@ from pkn_protocol.control.work import (
 from pknd.formats.capture.exports.formats import is_feed_list
 from pknd.library.items.verifier import Verifier
 from pknd.storage.environment import Environment
+from pknd.transfer.exporting.bundle_in import BundleImport, bundles_in
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.wide_audiences import with_too_wide
@@ -32,15 +34,37 @@ def _feed_lists(request: ImportRequest) -> list[str]:
 
 class LongWork:
     def __init__(
-        self, env: Environment, importer: Importer, verifier: Verifier, feeds: FeedService | None = None
+        self,
+        env: Environment,
+        importer: Importer,
+        verifier: Verifier,
+        feeds: FeedService,
+        bundles: BundleImport,
     ) -> None:
         self._env = env
         self._feeds = feeds
+        self._bundles = bundles
         self._importer = importer
         self._verifier = verifier
 
     async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Import files and folders. Lists of feeds (OPML) are followed, and not kept as files."""
+        """Import bundles, then files and folders. Lists of feeds (OPML) are followed, not kept as files."""
+        found = await asyncio.to_thread(bundles_in, request.paths)
+        done: list[ImportedBundle] = []
+        for path in found:
+            if request.dry_run:
+                done.append(ImportedBundle(path, "", 0, 0, 0, {}))
+                continue
+            async with aclosing(self._bundles.run(Path(path))) as parts:
+                async for part in parts:
+                    if isinstance(part, Progress):
+                        yield part
+                    else:
+                        done.append(part)
+        request = replace(request, paths=tuple(path for path in request.paths if path not in found))
+        if not request.paths:
+            yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
+            return
         lists = await asyncio.to_thread(_feed_lists, request)
         request = replace(request, paths=tuple(path for path in request.paths if path not in lists))
         async with aclosing(self._importer.run(request)) as steps:
@@ -49,13 +73,12 @@ class LongWork:
                     add = partial(
                         with_too_wide, summary=step, roots=request.paths, people=self._importer.people
                     )
-                    yield await self._with_feeds(await self._env.store.read(add), lists)
+                    summary = await self._with_feeds(await self._env.store.read(add), lists)
+                    yield replace(summary, bundles=tuple(done))
                 else:
                     yield step
 
     async def _with_feeds(self, summary: ImportSummary, lists: Sequence[str]) -> ImportSummary:
-        if self._feeds is None:
-            return summary
         for path in lists:
             number = await self._feeds.count_new(Path(path))
             if not summary.dry_run:

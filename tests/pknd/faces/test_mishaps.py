@@ -159,7 +159,7 @@ def odd_paths(folder: Path) -> list[str]:
 @pytest.fixture
 async def clumsy(anna: Inside, tmp_path: Path) -> Clumsy:
     retracted = await published(anna, "Leek", "public")
-    await anna.daemon.items.retract(retracted)
+    await anna.daemon.library.items.retract(retracted)
     return Clumsy(tmp_path, await published(anna, "Kale", "public"), retracted)
 
 

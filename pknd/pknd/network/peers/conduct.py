@@ -29,7 +29,7 @@ def refusal_ms(faults: int) -> int:
 class Conduct:
     """`later` is given writes that nobody waits for; `load` reads what is remembered of earlier runs."""
 
-    def __init__(self, env: Environment, later: Callable[[Awaitable[None]], None]) -> None:
+    def __init__(self, env: Environment, later: Callable[[Awaitable[None]], object]) -> None:
         self._env = env
         self._later = later
         self._refused: dict[DeviceId, int] = {}

@@ -7,17 +7,12 @@ import os
 import stat
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
-from contextlib import aclosing
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from pkn_protocol.control.work import (
     ImportedBundle,
-    ImportRequest,
-    ImportSummary,
     Progress,
-    VerifyRequest,
-    VerifySummary,
 )
 from pkn_protocol.records.car import ArchiveReader, BadArchive, Section, is_archive
 from pkn_protocol.records.cbor import BadEncoding
@@ -25,7 +20,6 @@ from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import is_manifest
-from pknd.base.services import WorkService
 from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -129,40 +123,7 @@ class BundleImport:
         return [(taken, len(records) - len(again)), (await self._take(again, packer), len(again))]
 
 
-class WorkWithBundles:
-    """The service of long works, whose imports take bundles, too."""
-
-    def __init__(self, work: WorkService, bundles: BundleImport) -> None:
-        self._work = work
-        self._bundles = bundles
-
-    async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Import the bundles among some files, and then the others."""
-        found = await asyncio.to_thread(_bundles_in, request.paths)
-        done: list[ImportedBundle] = []
-        for path in found:
-            if request.dry_run:
-                done.append(ImportedBundle(path, "", 0, 0, 0, {}))
-                continue
-            async with aclosing(self._bundles.run(Path(path))) as steps:
-                async for step in steps:
-                    if isinstance(step, Progress):
-                        yield step
-                    else:
-                        done.append(step)
-        others = replace(request, paths=tuple(path for path in request.paths if path not in found))
-        if not others.paths:
-            yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
-            return
-        async with aclosing(self._work.import_paths(others)) as files:
-            async for part in files:
-                yield replace(part, bundles=tuple(done)) if isinstance(part, ImportSummary) else part
-
-    def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
-        return self._work.verify(request)
-
-
-def _bundles_in(paths: Sequence[str]) -> list[str]:
+def bundles_in(paths: Sequence[str]) -> list[str]:
     """Find the files that are bundles, by how they begin; blocking."""
     found = []
     for path in dict.fromkeys(paths):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from dataclasses import replace
 from functools import partial
@@ -24,6 +24,7 @@ from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pknd.base.errors import DomainError
+from pknd.base.tasks import kept_up
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.places import canonical
 from pknd.social.trust.audiences import audience_label, find_audience, widens
@@ -43,17 +44,14 @@ from pknd.transfer.importing.file_selection import Chosen, ignored_files
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.wide_audiences import with_too_wide
 
-KeepUp = Callable[[str, Callable[[], Awaitable[None]]], Awaitable[None]]
-
 
 class Folders:
-    """All followed folders. `run` follows them; `keep_up` restarts a follower that fails."""
+    """All followed folders. `run` follows them, and restarts a follower that fails."""
 
-    def __init__(self, env: Environment, importer: Importer, config: ConfigFile, keep_up: KeepUp) -> None:
+    def __init__(self, env: Environment, importer: Importer, config: ConfigFile) -> None:
         self._env = env
         self._importer = importer
         self._config = config
-        self._keep_up = keep_up
         self._followers: dict[Path, Follower] = {}
         self._tasks: dict[Path, asyncio.Task[None]] = {}
 
@@ -163,7 +161,7 @@ class Folders:
 
     def _begin(self, folder: FollowedFolder) -> None:
         follower = self._followers[folder.path] = Follower(self._env, self._importer, folder)
-        work = self._keep_up(f"folder {shown(folder.path)}", follower.run)
+        work = kept_up(f"folder {shown(folder.path)}", follower.run)
         self._tasks[folder.path] = asyncio.ensure_future(work)
 
     async def _end(self, path: Path) -> None:

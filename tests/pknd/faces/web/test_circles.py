@@ -12,8 +12,8 @@ __all__ = ["anna", "browser"]
 
 async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, browser: Browser) -> None:
     bruno, chiara = (did_key(Person(name).author) for name in ("Bruno", "Chiara"))
-    await anna.daemon.people.trust(bruno, petname="Bruno")
-    await anna.daemon.people.trust(chiara, petname="Chiara")
+    await anna.daemon.social.people.trust(bruno, petname="Bruno")
+    await anna.daemon.social.people.trust(chiara, petname="Chiara")
     name = "<b> & c?"
     status, page = await browser.send("/circles/new", name=name, person=bruno)
     assert status == 200
@@ -41,10 +41,10 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
 
 async def test_taking_back_names_former_readers(anna: Inside, browser: Browser) -> None:
     for name in ("Bruno", "Chiara"):
-        await anna.daemon.people.trust(did_key(Person(name).author), petname=name)
+        await anna.daemon.social.people.trust(did_key(Person(name).author), petname=name)
     item = await published(anna, "# Rash words", "trusted")
-    await anna.daemon.people.untrust("Bruno")
-    await anna.daemon.people.block("Chiara")
+    await anna.daemon.social.people.untrust("Bruno")
+    await anna.daemon.social.people.block("Chiara")
     _, page = await browser.send(f"/items/{item}/retract", sure="yes")
     assert "Bruno</a> keeps it until" in page
     assert "Chiara</a> keeps it, because" in page

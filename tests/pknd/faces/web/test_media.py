@@ -21,7 +21,7 @@ from tests.support.photos import photo
 
 async def publish(person: Inside, path: Path, data: bytes) -> str:
     path.write_bytes(data)
-    return (await person.daemon.items.publish(PublishRequest(path=str(path)))).item
+    return (await person.daemon.library.items.publish(PublishRequest(path=str(path)))).item
 
 
 async def test_lists_show_small_pictures(anna: Inside, browser: Browser, tmp_path: Path) -> None:  # noqa: F811
@@ -55,7 +55,7 @@ async def test_no_file_waits_for_a_pdf_that_is_being_indexed(anna: Inside, tmp_p
         db.execute("INSERT INTO unread_document (doc) SELECT doc FROM document")
 
     await anna.env.store.write(index_again)
-    reader = anna.daemon.index_media
+    reader = anna.daemon.library.index_media
     await until("the PDF to be read", lambda: reader.process is not None)
     assert reader.process is not None
     os.kill(reader.process, signal.SIGSTOP)
@@ -67,5 +67,5 @@ async def test_a_document_shows_its_text_or_why_not(anna: Inside, browser: Brows
     assert "&lt;b&gt;quince" in (await browser.get(f"/items/{item}"))[1]
     item = await publish(anna, tmp_path / "scan.pdf", pdf(""))
     assert "only pictures, as a scan does" in (await browser.get(f"/items/{item}"))[1]
-    [alert] = await anna.daemon.media.alerts(anna.env.keys.author)
+    [alert] = await anna.daemon.library.media.alerts(anna.env.keys.author)
     assert alert.text.startswith("scan.pdf: its words are not searched")

@@ -40,7 +40,7 @@ async def test_what_is_written_in_the_page_can_be_read_and_found_there(browser: 
 
 async def test_every_page_opens(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Stall\n\nThe flow lets go.")
-    me = (await anna.daemon.identity.identity()).id
+    me = (await anna.daemon.library.identity.identity()).id
     for path in ("/", "/search?q=stall", "/search", "/tags", "/write", "/people", "/machine"):
         assert (await browser.get(path))[0] == 200, path
     for path in (f"/items/{item}", f"/items/{item}/edit", f"/people/{me}", "/search?q=nothingofthekind"):
@@ -108,7 +108,7 @@ async def test_a_form_without_the_pages_token_changes_nothing(anna: Inside, brow
 async def test_a_picture_with_a_script_does_not_run(anna: Inside, browser: Browser, tmp_path: Path) -> None:
     file = tmp_path / "drawing.svg"
     file.write_text('<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script></svg>')
-    item = (await anna.daemon.items.publish(PublishRequest(path=str(file)))).item
+    item = (await anna.daemon.library.items.publish(PublishRequest(path=str(file)))).item
     async with browser.session.get(f"{browser.address}/items/{item}/content") as answer:
         assert answer.status == 200
         policy = answer.headers["Content-Security-Policy"]
@@ -121,7 +121,7 @@ async def test_a_foreign_web_page_is_saved_and_not_opened(
 ) -> None:
     file = tmp_path / "page.html"
     file.write_text("<title>Page</title><script>alert(1)</script><p>Words</p>")
-    item = (await anna.daemon.items.publish(PublishRequest(path=str(file)))).item
+    item = (await anna.daemon.library.items.publish(PublishRequest(path=str(file)))).item
     async with browser.session.get(f"{browser.address}/items/{item}/content") as answer:
         assert answer.headers["Content-Disposition"].startswith("attachment")
     _, page = await browser.get(f"/items/{item}")
@@ -134,7 +134,7 @@ async def test_a_player_gets_the_part_that_it_asks_for(
 ) -> None:
     file = tmp_path / "sound.wav"
     file.write_bytes(b"RIFF" + bytes(40) + b"data" + bytes(range(200)))
-    item = (await anna.daemon.items.publish(PublishRequest(path=str(file)))).item
+    item = (await anna.daemon.library.items.publish(PublishRequest(path=str(file)))).item
     headers = {"Range": "bytes=48-57"}
     async with browser.session.get(f"{browser.address}/items/{item}/content", headers=headers) as answer:
         assert answer.status == 206
@@ -142,12 +142,12 @@ async def test_a_player_gets_the_part_that_it_asks_for(
 
 
 async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, browser: Browser) -> None:
-    await anna.daemon.browser.stop()
-    again = await anna.daemon.browser.open()
+    await anna.daemon.faces.browser.stop()
+    again = await anna.daemon.faces.browser.open()
     assert again.startswith(browser.address)
     assert (await browser.get("/"))[0] == 200
-    await anna.daemon.browser.shut()
-    await anna.daemon.browser.open()
+    await anna.daemon.faces.browser.shut()
+    await anna.daemon.faces.browser.open()
     assert (await browser.get("/"))[0] == 403
 
 
@@ -201,9 +201,9 @@ async def test_a_saved_search_is_kept_until_it_is_forgotten(browser: Browser) ->
 
 async def two_versions(anna: Inside, one: str, other: str) -> str:
     """A note that was changed twice from the same version."""
-    first = await anna.daemon.items.publish(PublishRequest(text="# Boxes\n\nNo perch.\n\nClean."))
+    first = await anna.daemon.library.items.publish(PublishRequest(text="# Boxes\n\nNo perch.\n\nClean."))
     for text in (one, other):
-        await anna.daemon.items.edit(first.id, EditRequest(text=text, base=first.id))
+        await anna.daemon.library.items.edit(first.id, EditRequest(text=text, base=first.id))
     return first.item
 
 
@@ -212,7 +212,7 @@ async def test_looking_at_two_versions_joins_nothing(anna: Inside, browser: Brow
     status, page = await browser.get(f"/items/{item}/merge")
     assert status == 200
     assert "two versions at once" in page
-    assert len((await anna.daemon.items.show(item, fetch=False, timeout_s=1)).heads) == 2
+    assert len((await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).heads) == 2
     _, page = await browser.send(f"/items/{item}/merge")
     assert "No perch!" in page
     assert "Wash." in page
@@ -228,15 +228,15 @@ async def test_where_versions_disagree_the_user_chooses(anna: Inside, browser: B
     assert merged is not None
     _, page = await browser.send(f"/items/{item}/merge", **{"merged": merged[1], "place-0": "one"})
     assert ("A collar." in page) != ("A perch." in page)
-    assert len((await anna.daemon.items.show(item, fetch=False, timeout_s=1)).heads) == 1
+    assert len((await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).heads) == 1
 
 
 async def test_an_edit_keeps_what_was_written_meanwhile(anna: Inside, browser: Browser) -> None:
-    first = await anna.daemon.items.publish(PublishRequest(text="# Boxes\n\nNo perch."))
-    await anna.daemon.items.edit(first.id, EditRequest(text="# Boxes\n\nFrom the terminal."))
+    first = await anna.daemon.library.items.publish(PublishRequest(text="# Boxes\n\nNo perch."))
+    await anna.daemon.library.items.edit(first.id, EditRequest(text="# Boxes\n\nFrom the terminal."))
     fields = {"title": "Boxes", "text": "From the form.", "tags": "", "base": first.id}
     await browser.send(f"/items/{first.item}/edit", **fields)
-    assert len((await anna.daemon.items.show(first.item, fetch=False, timeout_s=1)).heads) == 2
+    assert len((await anna.daemon.library.items.show(first.item, fetch=False, timeout_s=1)).heads) == 2
 
 
 async def test_a_text_with_a_password_can_be_published_all_the_same(browser: Browser) -> None:
@@ -263,8 +263,8 @@ async def test_an_invitation_is_made_shown_and_accepted(
     assert "your own" in page
     bruno = Inside("Bruno", tmp_path)
     async with bruno.running() as daemon:
-        invitation = (await daemon.invitations.invite(InviteRequest())).invitation
-        bruno.listen = f"127.0.0.1:{daemon.network.port}"
+        invitation = (await daemon.network.invitations.invite(InviteRequest())).invitation
+        bruno.listen = f"127.0.0.1:{daemon.network.channel.port}"
     status, page = await browser.send("/connect", address=invitation)
     assert "goes on trying" in page
     async with bruno.running():
@@ -295,7 +295,7 @@ async def test_a_bad_comment_changes_nothing(anna: Inside, browser: Browser, tex
     item = await published(anna, "# Stall")
     status, page = await browser.send(f"/items/{item}/comments", text=text)
     assert status in (400, 413) and "The comment " in page
-    assert (await anna.daemon.items.show(item, fetch=False, timeout_s=1)).comments == ()
+    assert (await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).comments == ()
 
 
 async def test_a_cutting_keeps_its_picture_and_gives_changes_back(
@@ -305,7 +305,7 @@ async def test_a_cutting_keeps_its_picture_and_gives_changes_back(
     (tmp_path / "flock.png").write_bytes(photo("PNG"))
     (tmp_path / "reeds.md").write_text(text)
     picture, item = [
-        (await anna.daemon.items.publish(PublishRequest(path=str(tmp_path / name)))).item
+        (await anna.daemon.library.items.publish(PublishRequest(path=str(tmp_path / name)))).item
         for name in ("flock.png", "reeds.md")
     ]
     assert f"/items/{picture}/content" in (await browser.send("/preview", base=item, text=text))[1]
@@ -319,7 +319,7 @@ async def test_a_cutting_keeps_its_picture_and_gives_changes_back(
 
 async def test_a_refused_edit_remembers_its_version(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Stall")
-    await anna.daemon.items.edit(item, EditRequest(text="# Stall\n\nWritten meanwhile."))
+    await anna.daemon.library.items.edit(item, EditRequest(text="# Stall\n\nWritten meanwhile."))
     status, page = await browser.send(f"/items/{item}/edit", text=KEY, base=item)
     assert status == 422 and f'name="base" value="{item}"' in page
 
@@ -349,7 +349,7 @@ async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browse
     _, page = await browser.send(path, name="<b>desk")
     assert "&lt;b&gt;desk" in page and "Not met yet" in page
     assert (await browser.send(path, name=" "))[0] == 422
-    await anna.daemon.identity.remove_author_secret()
+    await anna.daemon.library.identity.remove_author_secret()
     assert "24 recovery words" in (await browser.get("/devices"))[1]
 
 
@@ -361,7 +361,7 @@ async def test_the_picture_of_a_private_text_does_not_go_to_the_readers_of_the_f
         form = aiohttp.FormData({"token": token, "text": "---\naudience: private\n---\nMy knee.", "to": to})
         form.add_field("files", photo("PNG"), filename="knee.png")
         async with browser.session.post(f"{browser.address}/write", data=form) as answer:
-            assert {one.audience for one in (await anna.daemon.items.listed(ListFilter())).items} <= {
+            assert {one.audience for one in (await anna.daemon.library.items.listed(ListFilter())).items} <= {
                 "private"
             }
             assert answer.status == status

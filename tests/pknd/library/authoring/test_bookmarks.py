@@ -15,7 +15,7 @@ URL = "https://example.org/sloes"
 async def test_the_same_address_is_the_same_item(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        items = daemon.items
+        items = daemon.library.items
         first = await items.publish(PublishRequest(url=URL, title="Sloes", tags=("fruit",), text="ripe late"))
         again = await items.publish(PublishRequest(url=URL))
         assert again.unchanged and again.id == first.id
@@ -36,7 +36,7 @@ async def test_the_same_address_is_the_same_item(tmp_path: Path) -> None:
 async def test_another_audience_or_address_is_another_item(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        items = daemon.items
+        items = daemon.library.items
         first = await items.publish(PublishRequest(url=URL, audience="public"))
         # Without an audience it stays for whom it was.
         assert (await items.publish(PublishRequest(url=URL))).unchanged
@@ -54,15 +54,15 @@ async def test_another_audience_or_address_is_another_item(tmp_path: Path) -> No
 async def test_a_bookmark_that_was_retracted_is_published_anew(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        first = await daemon.items.publish(PublishRequest(url=URL))
-        await daemon.items.retract(first.id)
-        anew = await daemon.items.publish(PublishRequest(url=URL))
+        first = await daemon.library.items.publish(PublishRequest(url=URL))
+        await daemon.library.items.retract(first.id)
+        anew = await daemon.library.items.publish(PublishRequest(url=URL))
         assert not anew.unchanged and anew.item != first.item
 
 
 async def test_other_readers_get_a_private_note_only_if_it_is_given_again(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as daemon:
-        items = daemon.items
+        items = daemon.library.items
         await items.publish(PublishRequest(url=URL, text="table", tags=("sea",), audience="private"))
         bare = await items.publish(PublishRequest(url=URL, audience="trusted", widen=True))
         assert "lacks the earlier note and tags" in bare.warnings[0]

@@ -32,7 +32,7 @@ async def imported(one: Inside, path: Path) -> None:
 
 
 async def only_item(one: Inside) -> tuple[Record, Item]:
-    [summary] = (await one.daemon.items.listed(ListFilter())).items
+    [summary] = (await one.daemon.library.items.listed(ListFilter())).items
     cid = parse_cid(summary.id)
     held = one.env.store.read_now(lambda db: get(db, cid))
     assert held is not None and isinstance(held.record.body, Item)
@@ -51,13 +51,13 @@ async def test_what_was_said_at_its_publication_holds_for_the_next_version(
         path=str(path), title="Sloes", kind=Kind.QUESTION, lang="fr", dated=1_000, tags=("prunus",)
     )
     async with ann.running() as daemon:
-        await daemon.items.publish(said)
+        await daemon.library.items.publish(said)
         for number in range(2):
             path.write_bytes(start + GERMAN.encode() * (number + 1))
             if then == "import":
                 await imported(ann, path)
             else:
-                await daemon.items.publish(PublishRequest(path=str(path)))
+                await daemon.library.items.publish(PublishRequest(path=str(path)))
             record, item = await only_item(ann)
             assert (item.title, record.kind, item.lang, record.dated) == ("Sloes", "question", "fr", 1_000)
             assert item.tags == ("prunus",)
@@ -68,14 +68,14 @@ async def test_what_the_file_says_itself_counts(tmp_path: Path, then: str) -> No
     ann, path = Inside("Ann", tmp_path), tmp_path / "note.md"
     path.write_text(f"---\ntags: [one]\nkind: question\ndated: 2020-01-01\n---\n# Sloes\n\n{ENGLISH}")
     async with ann.running() as daemon:
-        await daemon.items.publish(PublishRequest(path=str(path)))
+        await daemon.library.items.publish(PublishRequest(path=str(path)))
         record, item = await only_item(ann)
         assert (item.tags, record.kind, item.lang) == (("one",), "question", "en")
         path.write_text(f"# Schlehen\n\n{GERMAN}")
         if then == "import":
             await imported(ann, path)
         else:
-            await daemon.items.publish(PublishRequest(path=str(path)))
+            await daemon.library.items.publish(PublishRequest(path=str(path)))
         record, item = await only_item(ann)
         # It had said so itself, and says so no more.
         assert (item.tags, record.kind, record.dated) == ((), "note", None)
@@ -86,9 +86,11 @@ async def test_a_language_that_was_found_is_found_anew_though_a_tag_was_given(tm
     ann, path = Inside("Ann", tmp_path), tmp_path / "note.md"
     path.write_text(f"# Sloes\n\n{ENGLISH}")
     async with ann.running() as daemon:
-        await daemon.items.publish(PublishRequest(path=str(path), tags=("prunus",)))
+        await daemon.library.items.publish(PublishRequest(path=str(path), tags=("prunus",)))
         path.write_text(f"# Schlehen\n\n{GERMAN}")
-        await daemon.items.publish(PublishRequest(path=str(path), tags=("frost",), kind=Kind.QUESTION))
+        await daemon.library.items.publish(
+            PublishRequest(path=str(path), tags=("frost",), kind=Kind.QUESTION)
+        )
         record, item = await only_item(ann)
         assert (item.title, item.lang, record.kind) == ("Schlehen", "de", "question")
         assert set(item.tags) == {"prunus", "frost"}

@@ -28,22 +28,22 @@ async def test_an_edit_and_the_import_that_replaces_it_are_told(tmp_path: Path, 
     ann, path = Inside("Ann", tmp_path), tmp_path / "sloes.md"
     path.write_text("# Sloes\n\nafter the first frost")
     async with ann.running() as daemon:
-        item = (await daemon.items.publish(PublishRequest(path=str(path)))).item
+        item = (await daemon.library.items.publish(PublishRequest(path=str(path)))).item
 
         async def again() -> list[str]:
             if how == "publish":
-                return list((await daemon.items.publish(PublishRequest(path=str(path)))).warnings)
+                return list((await daemon.library.items.publish(PublishRequest(path=str(path)))).warnings)
             return [f"{note['path']}: {note['note']}" for note in (await imported(ann.folder, path))["notes"]]
 
-        [warning] = (await daemon.items.edit(item, EditRequest(text="# Sloes\n\nin gin"))).warnings
+        [warning] = (await daemon.library.items.edit(item, EditRequest(text="# Sloes\n\nin gin"))).warnings
         assert str(path) in warning and "replaces this edit" in warning
         # As long as the file is what it was, the edit stays.
         assert await again() == []
-        assert "in gin" in str((await daemon.items.show(item, fetch=False, timeout_s=1)).text)
+        assert "in gin" in str((await daemon.library.items.show(item, fetch=False, timeout_s=1)).text)
         path.write_text("# Sloes\n\nafter the second frost")
         [note] = await again()
         assert f"pkn history {item}" in in_words(note)
-        assert "second frost" in str((await daemon.items.show(item, fetch=False, timeout_s=1)).text)
+        assert "second frost" in str((await daemon.library.items.show(item, fetch=False, timeout_s=1)).text)
         # Nothing was edited since.
         path.write_text("# Sloes\n\nafter the third frost")
         assert await again() == []
@@ -53,10 +53,10 @@ async def test_a_file_that_was_renamed_is_named_as_it_is_called_now(tmp_path: Pa
     ann, path = Inside("Ann", tmp_path), tmp_path / "a.md"
     path.write_text("# Sloes")
     async with ann.running() as daemon:
-        item = (await daemon.items.publish(PublishRequest(path=str(path)))).item
+        item = (await daemon.library.items.publish(PublishRequest(path=str(path)))).item
         path.rename(renamed := tmp_path / "sloes.md")
         await imported(ann.folder, renamed)
-        [warning] = (await daemon.items.edit(item, EditRequest(title="Gin"))).warnings
+        [warning] = (await daemon.library.items.edit(item, EditRequest(title="Gin"))).warnings
         assert str(renamed) in warning
 
 
@@ -64,13 +64,13 @@ async def test_what_has_no_file_or_is_edited_by_it_is_not_warned_of(tmp_path: Pa
     ann, path = Inside("Ann", tmp_path), tmp_path / "sloes.md"
     path.write_text("# Sloes")
     async with ann.running() as daemon:
-        typed = (await daemon.items.publish(PublishRequest(text="# Typed in"))).item
-        assert (await daemon.items.edit(typed, EditRequest(text="# Typed again"))).warnings == ()
-        item = (await daemon.items.publish(PublishRequest(path=str(path)))).item
+        typed = (await daemon.library.items.publish(PublishRequest(text="# Typed in"))).item
+        assert (await daemon.library.items.edit(typed, EditRequest(text="# Typed again"))).warnings == ()
+        item = (await daemon.library.items.publish(PublishRequest(path=str(path)))).item
         path.write_text("# Sloes and gin")
-        assert (await daemon.items.edit(item, EditRequest(path=str(path)))).warnings == ()
+        assert (await daemon.library.items.edit(item, EditRequest(path=str(path)))).warnings == ()
         path.unlink()
-        assert (await daemon.items.edit(item, EditRequest(title="Gin"))).warnings == ()
+        assert (await daemon.library.items.edit(item, EditRequest(title="Gin"))).warnings == ()
 
 
 @pytest.mark.parametrize("how", ["file", "text"])
@@ -92,12 +92,14 @@ async def test_an_edit_keeps_the_title_unless_the_text_says_it_anew(
     path.write_text(before)
     draft.write_text(after)
     async with ann.running() as daemon:
-        item = (await daemon.items.publish(PublishRequest(path=str(path), title=title))).item
+        item = (await daemon.library.items.publish(PublishRequest(path=str(path), title=title))).item
         change = EditRequest(path=str(draft)) if how == "file" else EditRequest(text=after)
-        assert (await daemon.items.edit(item, change)).title == expected
-        shown = await daemon.items.show(item, fetch=False, timeout_s=1)
+        assert (await daemon.library.items.edit(item, change)).title == expected
+        shown = await daemon.library.items.show(item, fetch=False, timeout_s=1)
         assert (shown.title, shown.name) == (expected, "notes.md")
-        assert (await daemon.items.edit(item, EditRequest(path=str(draft), title="Gin"))).title == "Gin"
+        assert (
+            await daemon.library.items.edit(item, EditRequest(path=str(draft), title="Gin"))
+        ).title == "Gin"
 
 
 async def test_an_edit_of_a_page_or_of_bytes_keeps_their_title_too(tmp_path: Path) -> None:
@@ -108,10 +110,10 @@ async def test_an_edit_of_a_page_or_of_bytes_keeps_their_title_too(tmp_path: Pat
     picture.write_bytes(b"\0one")
     other.write_bytes(b"\0two")
     async with ann.running() as daemon:
-        item = (await daemon.items.publish(PublishRequest(path=str(path)))).item
-        assert (await daemon.items.edit(item, EditRequest(path=str(draft)))).title == "Medlars"
-        await daemon.items.edit(item, EditRequest(title="Mine"))
-        assert (await daemon.items.edit(item, EditRequest(path=str(path)))).title == "Mine"
-        item = (await daemon.items.publish(PublishRequest(path=str(picture)))).item
-        assert (await daemon.items.edit(item, EditRequest(path=str(other)))).title == "sloes.bin"
-        assert (await daemon.items.show(item, fetch=False, timeout_s=1)).name == "sloes.bin"
+        item = (await daemon.library.items.publish(PublishRequest(path=str(path)))).item
+        assert (await daemon.library.items.edit(item, EditRequest(path=str(draft)))).title == "Medlars"
+        await daemon.library.items.edit(item, EditRequest(title="Mine"))
+        assert (await daemon.library.items.edit(item, EditRequest(path=str(path)))).title == "Mine"
+        item = (await daemon.library.items.publish(PublishRequest(path=str(picture)))).item
+        assert (await daemon.library.items.edit(item, EditRequest(path=str(other)))).title == "sloes.bin"
+        assert (await daemon.library.items.show(item, fetch=False, timeout_s=1)).name == "sloes.bin"

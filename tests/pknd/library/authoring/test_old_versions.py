@@ -19,9 +19,9 @@ from tests.support.inside import Inside, until_so
 
 
 async def befriend(one: Daemon, other: Daemon) -> None:
-    await one.people.trust(did_key(other.people.view.me), petname=None)
-    await other.people.trust(did_key(one.people.view.me), petname=None)
-    await other.network.dial("127.0.0.1", one.network.port)
+    await one.social.people.trust(did_key(other.social.people.view.me), petname=None)
+    await other.social.people.trust(did_key(one.social.people.view.me), petname=None)
+    await other.network.channel.dial("127.0.0.1", one.network.channel.port)
 
 
 async def holds(daemon: Daemon, item: str, *, versions: int, comments: int = 0) -> None:
@@ -33,28 +33,32 @@ async def holds(daemon: Daemon, item: str, *, versions: int, comments: int = 0) 
 
 
 async def own_text(daemon: Daemon, item: str) -> str:
-    return (await daemon.items.show(item, fetch=True, timeout_s=5, hidden=True)).text or ""
+    return (await daemon.library.items.show(item, fetch=True, timeout_s=5, hidden=True)).text or ""
 
 
 async def test_links_and_comments_outlast_dropped_versions(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), Inside("Cy", tmp_path).running() as cy:
-        first = await ann.items.publish(PublishRequest(text="# Router\n\nSay qqhunter. %%qqaside%%\n"))
-        second = await ann.items.edit(first.id, EditRequest(tags=("home",)))
-        index = await ann.items.publish(PublishRequest(text=f"See [it](pkn:{first.id})."))
+        first = await ann.library.items.publish(
+            PublishRequest(text="# Router\n\nSay qqhunter. %%qqaside%%\n")
+        )
+        second = await ann.library.items.edit(first.id, EditRequest(tags=("home",)))
+        index = await ann.library.items.publish(PublishRequest(text=f"See [it](pkn:{first.id})."))
         await reaches(ben, second)
-        await ben.remarks.comment(second.id, CommentRequest("Thanks"))
+        await ben.library.remarks.comment(second.id, CommentRequest("Thanks"))
         for number in range(18):
-            last = await ann.items.edit(first.id, EditRequest(text=f"# Router\n\nAsk room {number}.\n"))
-        await refused(ben.pages.drop_old(first.id), ErrorCode.NOT_YOURS)
+            last = await ann.library.items.edit(
+                first.id, EditRequest(text=f"# Router\n\nAsk room {number}.\n")
+            )
+        await refused(ben.library.pages.drop_old(first.id), ErrorCode.NOT_YOURS)
         await reaches(ben, last)
 
-        assert (await ann.pages.drop_old(first.id)).versions == 19
+        assert (await ann.library.pages.drop_old(first.id)).versions == 19
         stored = b"".join(path.read_bytes() for path in (tmp_path / "ann").rglob("*") if path.is_file())
         assert b"qqhunter" not in stored and b"qqaside" not in stored
         await befriend(ann, cy)
         for one in (last, index):
             await reaches(cy, one)
-        await cy.remarks.comment(first.id, CommentRequest("Which room?"))
+        await cy.library.remarks.comment(first.id, CommentRequest("Which room?"))
         for reader in (ann, ben, cy):
             await holds(reader, first.id, versions=1, comments=2)
         assert (await seen(ben, second.id)).id == last.id
@@ -65,55 +69,57 @@ async def test_a_file_goes_on_with_its_item_after_a_drop(tmp_path: Path) -> None
     path = tmp_path / "router.md"
     path.write_text("# Router\n\nSay qqhunter.\n")
     async with Inside("Ann", tmp_path).running() as ann:
-        first = await ann.items.publish(PublishRequest(path=str(path)))
-        await ann.items.edit(first.id, EditRequest(text="# Router\n\nAsk me.\n"))
-        await ann.pages.drop_old(first.id)
-        assert (await ann.items.publish(PublishRequest(path=str(path)))).unchanged
+        first = await ann.library.items.publish(PublishRequest(path=str(path)))
+        await ann.library.items.edit(first.id, EditRequest(text="# Router\n\nAsk me.\n"))
+        await ann.library.pages.drop_old(first.id)
+        assert (await ann.library.items.publish(PublishRequest(path=str(path)))).unchanged
         assert (await seen(ann, first.id)).source_file == str(path)
         path.write_text("# Router\n\nAsk Ben.\n")
-        assert (await ann.items.publish(PublishRequest(path=str(path)))).item == first.id
+        assert (await ann.library.items.publish(PublishRequest(path=str(path)))).item == first.id
 
 
 async def test_nobody_drops_or_takes_over_the_note_of_another(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        first = await ann.items.publish(PublishRequest(text=TEXT, audience="public"))
-        last = await ann.items.edit(first.id, EditRequest(title="Bread"))
-        await ann.pages.drop_old(first.id)
+        first = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
+        last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
+        await ann.library.pages.drop_old(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
-        await ben.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
-        await ben.publisher.write_record("note", Item("Mine"), item=item, replaces=(head,))
+        await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
+        await ben.library.publisher.write_record("note", Item("Mine"), item=item, replaces=(head,))
         await holds(ann, first.id, versions=2)
         assert (await seen(ann, first.id)).heads == (last.id,)
 
 
 async def test_edits_are_current_after_each_change_of_kind(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        note = await ann.items.publish(PublishRequest(text=TEXT, audience="public"))
-        page = await ann.items.edit(note.id, EditRequest(kind=Kind.PAGE))
+        note = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
+        page = await ann.library.items.edit(note.id, EditRequest(kind=Kind.PAGE))
         await reaches(ben, page)
         await holds(ben, note.id, versions=2)
-        await ben.items.edit(f"{note.id}@1", EditRequest(restore=True, title="Again"))
-        bens = await ben.items.edit(note.id, EditRequest(text="By Ben"))
+        await ben.library.items.edit(f"{note.id}@1", EditRequest(restore=True, title="Again"))
+        bens = await ben.library.items.edit(note.id, EditRequest(text="By Ben"))
         await holds(ann, note.id, versions=4)
         assert (await seen(ann, note.id)).heads == (await seen(ben, note.id)).heads == (bens.id,)
 
-        closed = await ann.items.edit(note.id, EditRequest(kind=Kind.NOTE))
+        closed = await ann.library.items.edit(note.id, EditRequest(kind=Kind.NOTE))
         await reaches(ben, closed)
         for reader in (ann, ben):
             shown = await seen(reader, note.id)
             assert (shown.heads, shown.text) == ((closed.id,), "By Ben")
-        await refused(ben.items.edit(bens.id, EditRequest(text="Late", base=bens.id)), ErrorCode.NOT_YOURS)
+        await refused(
+            ben.library.items.edit(bens.id, EditRequest(text="Late", base=bens.id)), ErrorCode.NOT_YOURS
+        )
 
 
 @pytest.mark.parametrize("minutes", [5, 300])
 async def test_an_edit_beside_a_fast_clock_is_current_or_says_so(tmp_path: Path, minutes: int) -> None:
     inside = Inside("Ann", tmp_path)
     async with inside.running() as ann:
-        note = await ann.items.publish(PublishRequest(text=TEXT))
+        note = await ann.library.items.publish(PublishRequest(text=TEXT))
         inside.offset = minutes * 60_000
-        await ann.items.edit(note.id, EditRequest(text="Early"))
+        await ann.library.items.edit(note.id, EditRequest(text="Early"))
         inside.offset = 0
-        late = await ann.items.edit(note.id, EditRequest(text="Late", base=note.id))
+        late = await ann.library.items.edit(note.id, EditRequest(text="Late", base=note.id))
         is_current = (await seen(ann, note.id)).text == "Late"
         assert is_current == (minutes == 5) != ("dated later" in " ".join(late.warnings))
 
@@ -121,17 +127,19 @@ async def test_an_edit_beside_a_fast_clock_is_current_or_says_so(tmp_path: Path,
 async def test_hidden_comments_outlast_edits_by_others_and_merges(tmp_path: Path) -> None:
     text = TEXT.replace("daily.", "daily. %%qqone%%").replace("warm.", "warm. <!-- qqtwo -->")
     async with friends(tmp_path) as (ann, ben):
-        page = await ann.items.publish(PublishRequest(text=text, kind=Kind.PAGE, audience="public"))
+        page = await ann.library.items.publish(PublishRequest(text=text, kind=Kind.PAGE, audience="public"))
         await reaches(ben, page)
-        await reaches(ann, await ben.items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool"))))
+        await reaches(
+            ann, await ben.library.items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool")))
+        )
         assert "daily. %%qqone%%\n\n<!-- qqtwo -->\nKeep it cool." in await own_text(ann, page.id)
-        await ann.items.edit(page.id, EditRequest(text=text.replace("230", "250"), base=page.id))
-        merged = (await ann.pages.merge(page.id, MergeRequest(), timeout_s=5)).published
+        await ann.library.items.edit(page.id, EditRequest(text=text.replace("230", "250"), base=page.id))
+        merged = (await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)).published
         assert merged is not None
         await reaches(ben, merged)
         assert await own_text(ben, merged.id) == TEXT.replace("warm", "cool").replace("230", "250")
 
         # In code a comment would count as text.
-        await reaches(ann, await ben.items.edit(page.id, EditRequest(text=f"```\n{TEXT}```\n")))
-        await reaches(ben, await ann.items.edit(page.id, EditRequest(title="Code")))
+        await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text=f"```\n{TEXT}```\n")))
+        await reaches(ben, await ann.library.items.edit(page.id, EditRequest(title="Code")))
         assert [(await own_text(one, page.id)).count("qq") for one in (ann, ben)] == [2, 0]

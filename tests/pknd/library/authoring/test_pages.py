@@ -23,48 +23,52 @@ from tests.support.people import NOW, Person
 
 async def test_friends_continue_public_pages_and_cut_from_the_rest(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        page = await ann.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
-        note = await ann.items.publish(PublishRequest(text="# Note\n\nhello", audience="public"))
-        sealed = await ann.items.publish(PublishRequest(text="# Sealed\n\nfor friends", kind=Kind.PAGE))
+        page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        note = await ann.library.items.publish(PublishRequest(text="# Note\n\nhello", audience="public"))
+        sealed = await ann.library.items.publish(
+            PublishRequest(text="# Sealed\n\nfor friends", kind=Kind.PAGE)
+        )
         for one in (page, note, sealed):
             await reaches(ben, one)
 
-        bens = await ben.items.edit(page.id, EditRequest(title="Rye bread"))
+        bens = await ben.library.items.edit(page.id, EditRequest(title="Rye bread"))
         await reaches(ann, bens)
         shown = await seen(ann, page.id)
         assert (shown.title, shown.text, shown.author_name) == ("Rye bread", TEXT, "Ben")
         assert [one.author_name for one in shown.contributors] == ["Ann", "Ben"]
-        await refused(ben.items.edit(page.id, EditRequest(kind=Kind.NOTE)), ErrorCode.NOT_YOURS)
+        await refused(ben.library.items.edit(page.id, EditRequest(kind=Kind.NOTE)), ErrorCode.NOT_YOURS)
         for one in (note, sealed):
-            await refused(ben.items.edit(one.id, EditRequest(title="Mine")), ErrorCode.NOT_YOURS)
+            await refused(ben.library.items.edit(one.id, EditRequest(title="Mine")), ErrorCode.NOT_YOURS)
         # What is sealed is for whom Ann trusts, and Ben's cutting of it for nobody else.
-        cut = await ben.pages.cut(sealed.id, CutRequest(text="for friends"))
+        cut = await ben.library.pages.cut(sealed.id, CutRequest(text="for friends"))
         assert cut.audience == "private" and "private" in " ".join(cut.warnings)
         for audience in ("trusted", "public"):
             wider = CutRequest(text="for friends", audience=audience)
-            await refused(ben.pages.cut(sealed.id, wider), ErrorCode.CONFLICT)
-            await refused(ben.pages.cut(cut.id, wider), ErrorCode.CONFLICT)
-        assert (await ann.pages.cut(sealed.id, CutRequest(text="for friends"))).audience == "trusted"
+            await refused(ben.library.pages.cut(sealed.id, wider), ErrorCode.CONFLICT)
+            await refused(ben.library.pages.cut(cut.id, wider), ErrorCode.CONFLICT)
+        assert (await ann.library.pages.cut(sealed.id, CutRequest(text="for friends"))).audience == "trusted"
 
         # Ann takes back the page that Ben wrote last.
-        await ann.items.retract(page.id)
+        await ann.library.items.retract(page.id)
         assert await refused(seen(ann, page.id), ErrorCode.RETRACTED)
 
 
 async def test_a_change_is_merged_with_what_came_while_the_editor_was_open(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        page = await ann.items.publish(
+        page = await ann.library.items.publish(
             PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public", tags=("bread",))
         )
         await reaches(ben, page)
-        bens = await ben.items.edit(page.id, EditRequest(text=TEXT.replace("230", "240"), tags=("oven",)))
+        bens = await ben.library.items.edit(
+            page.id, EditRequest(text=TEXT.replace("230", "240"), tags=("oven",))
+        )
         await reaches(ann, bens)
         request = EditRequest(text=TEXT.replace("# Rye", "# Rye bread"), base=page.id)
-        edited = await ann.items.edit(page.id, request)
+        edited = await ann.library.items.edit(page.id, request)
         assert any("2 current versions" in warning for warning in edited.warnings)
         assert set((await seen(ann, page.id)).heads) == {bens.id, edited.id}
 
-        merged = await ann.pages.merge(page.id, MergeRequest(), timeout_s=5)
+        merged = await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)
         shown = await seen(ann, page.id)
         assert merged.published is not None and shown.heads == (merged.published.id,)
         assert shown.text == TEXT.replace("# Rye", "# Rye bread").replace("230", "240")
@@ -73,23 +77,27 @@ async def test_a_change_is_merged_with_what_came_while_the_editor_was_open(tmp_p
 
 async def test_nothing_is_written_before_all_conflicts_are_decided(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        page = await ann.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
         await reaches(ben, page)
-        bens = await ben.items.edit(page.id, EditRequest(text=TEXT.replace("230", "240")))
+        bens = await ben.library.items.edit(page.id, EditRequest(text=TEXT.replace("230", "240")))
         await reaches(ann, bens)
-        anns = await ann.items.edit(page.id, EditRequest(text=TEXT.replace("230", "220"), base=page.id))
-        found = await ann.pages.merge(page.id, MergeRequest(), timeout_s=5)
+        anns = await ann.library.items.edit(
+            page.id, EditRequest(text=TEXT.replace("230", "220"), base=page.id)
+        )
+        found = await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)
         assert (found.conflicts, found.published, found.is_based) == (1, None, True)
         assert (
             found.text is not None and "version 2 by Ben" in found.text and "version 3 by you" in found.text
         )
         by_hand = MergeRequest(found.merged, found.text)
-        assert "marks" in await refused(ann.pages.merge(page.id, by_hand, timeout_s=5), ErrorCode.CONFLICT)
+        assert "marks" in await refused(
+            ann.library.pages.merge(page.id, by_hand, timeout_s=5), ErrorCode.CONFLICT
+        )
         assert set((await seen(ann, page.id)).heads) == {bens.id, anns.id}
 
         # A third version that comes meanwhile was not merged, and stays.
-        third = await ann.items.edit(page.id, EditRequest(text=TEXT + "\nThird.\n", base=page.id))
-        done = await ann.pages.merge(page.id, MergeRequest(found.merged, TEXT), timeout_s=5)
+        third = await ann.library.items.edit(page.id, EditRequest(text=TEXT + "\nThird.\n", base=page.id))
+        done = await ann.library.pages.merge(page.id, MergeRequest(found.merged, TEXT), timeout_s=5)
         assert done.published is not None
         assert set((await seen(ann, page.id)).heads) == {third.id, done.published.id}
 
@@ -102,78 +110,86 @@ async def test_without_the_text_that_both_changed_every_difference_has_marks(tmp
         arrivals = [Arrival(chiara.device_record()), Arrival(page)]
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
         ref = cid_text(page.id)
-        await ann.items.edit(ref, EditRequest(text=TEXT.replace("230", "240"), base=ref))
-        await ann.items.edit(ref, EditRequest(text=TEXT.replace("daily", "weekly"), base=ref))
-        found = await ann.pages.merge(ref, MergeRequest(), timeout_s=0.2)
+        await ann.library.items.edit(ref, EditRequest(text=TEXT.replace("230", "240"), base=ref))
+        await ann.library.items.edit(ref, EditRequest(text=TEXT.replace("daily", "weekly"), base=ref))
+        found = await ann.library.pages.merge(ref, MergeRequest(), timeout_s=0.2)
         assert (found.conflicts, found.is_based, found.published) == (2, False, None)
 
 
 async def test_a_cutting_shows_at_its_origin_and_gives_its_changes_back(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
-        note = await ann.items.publish(PublishRequest(text=TEXT, audience="public"))
-        other = await ann.items.publish(PublishRequest(text="# Other", audience="public"))
+        note = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
+        other = await ann.library.items.publish(PublishRequest(text="# Other", audience="public"))
         await reaches(ben, note)
         part = "Keep it warm, at 26 degrees.\n\nCover it.\n"
-        cut = await ben.pages.cut(note.id, CutRequest(text=part, title="Warmth", audience="public"))
+        cut = await ben.library.pages.cut(note.id, CutRequest(text=part, title="Warmth", audience="public"))
         await reaches(ann, cut)
         origin = (await seen(ben, cut.id)).cut_from
         assert origin is not None and (origin.id, origin.author_name) == (note.id, "Ann")
         # Later versions of either keep the tie.
-        cut = await ben.items.edit(cut.id, EditRequest(text=part + "\nPatience.\n"))
+        cut = await ben.library.items.edit(cut.id, EditRequest(text=part + "\nPatience.\n"))
         await reaches(ann, cut)
-        await ann.items.edit(note.id, EditRequest(text=TEXT.replace("230", "240")))
+        await ann.library.items.edit(note.id, EditRequest(text=TEXT.replace("230", "240")))
         [listed] = (await seen(ann, note.id)).cuttings
         assert (listed.id, listed.title, listed.author_name) == (cut.item, "Warmth", "Ben")
 
-        await refused(ann.pages.merge(other.id, MergeRequest((cut.id,)), timeout_s=5), ErrorCode.CONFLICT)
-        await ann.pages.merge(note.id, MergeRequest((cut.id,)), timeout_s=5)
+        await refused(
+            ann.library.pages.merge(other.id, MergeRequest((cut.id,)), timeout_s=5), ErrorCode.CONFLICT
+        )
+        await ann.library.pages.merge(note.id, MergeRequest((cut.id,)), timeout_s=5)
         taken = part + "\nPatience.\n"
         assert (await seen(ann, note.id)).text == TEXT.replace("230", "240").replace("Keep it warm.\n", taken)
         assert (await seen(ann, note.id)).title == "Rye"
-        await refused(ann.pages.merge(note.id, MergeRequest((cut.id,)), timeout_s=5), ErrorCode.CONFLICT)
+        await refused(
+            ann.library.pages.merge(note.id, MergeRequest((cut.id,)), timeout_s=5), ErrorCode.CONFLICT
+        )
 
         # A cutting for Ben's friends is not for everybody.
-        few = await ben.pages.cut(note.id, CutRequest(text="Keep it cool.", audience="trusted"))
+        few = await ben.library.pages.cut(note.id, CutRequest(text="Keep it cool.", audience="trusted"))
         await reaches(ann, few)
-        await refused(ann.pages.merge(note.id, MergeRequest((few.id,)), timeout_s=5), ErrorCode.CONFLICT)
+        await refused(
+            ann.library.pages.merge(note.id, MergeRequest((few.id,)), timeout_s=5), ErrorCode.CONFLICT
+        )
 
 
 async def test_an_earlier_version_comes_back_whatever_is_current(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann:
-        note = await ann.items.publish(PublishRequest(text=TEXT, tags=("bread",), dated=86_400_000))
-        await ann.items.edit(note.id, EditRequest(text="# Other\n\ntext", tags=()))
-        await ann.items.edit(note.id, EditRequest(text="# Third", base=note.id))
+        note = await ann.library.items.publish(PublishRequest(text=TEXT, tags=("bread",), dated=86_400_000))
+        await ann.library.items.edit(note.id, EditRequest(text="# Other\n\ntext", tags=()))
+        await ann.library.items.edit(note.id, EditRequest(text="# Third", base=note.id))
         assert len((await seen(ann, note.id)).heads) == 2
         assert (await seen(ann, f"{note.id}@2")).title == "Other"
-        await ann.items.edit(f"{note.id}@1", EditRequest(restore=True))
+        await ann.library.items.edit(f"{note.id}@1", EditRequest(restore=True))
         shown = await seen(ann, note.id)
         assert (shown.title, shown.text, shown.tags, shown.dated) == ("Rye", TEXT, ("bread",), 86_400_000)
         assert len(shown.heads) == 1
-        await refused(ann.items.edit(f"{note.id}@4", EditRequest(restore=True)), ErrorCode.CONFLICT)
-        assert len((await ann.items.history(note.id)).versions) == 4
-        await refused(ann.items.edit(f"{note.id}@5", EditRequest(restore=True)), ErrorCode.NO_SUCH_ITEM)
-        changes = await ann.pages.changes(note.id, "2", None, timeout_s=5)
+        await refused(ann.library.items.edit(f"{note.id}@4", EditRequest(restore=True)), ErrorCode.CONFLICT)
+        assert len((await ann.library.items.history(note.id)).versions) == 4
+        await refused(
+            ann.library.items.edit(f"{note.id}@5", EditRequest(restore=True)), ErrorCode.NO_SUCH_ITEM
+        )
+        changes = await ann.library.pages.changes(note.id, "2", None, timeout_s=5)
         assert (changes.before.number, changes.after.number) == (2, 4)
         assert "-# Other\n" in changes.diff and changes.tags_added == ("bread",)
-        last = await ann.pages.changes(note.id, None, None, timeout_s=5)
+        last = await ann.library.pages.changes(note.id, None, None, timeout_s=5)
         assert last.after.number == 4
-        await refused(ann.pages.changes(f"{note.id}@1", None, None, timeout_s=5), ErrorCode.CONFLICT)
+        await refused(ann.library.pages.changes(f"{note.id}@1", None, None, timeout_s=5), ErrorCode.CONFLICT)
 
 
 async def test_the_version_of_a_stranger_is_hidden_until_somebody_takes_it_over(tmp_path: Path) -> None:
     inside, chiara = Inside("Ann", tmp_path), Person("Chiara")
     async with inside.running() as ann:
-        page = await ann.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
         first = parse_cid(page.id)
         record = chiara.note("Rye, by Chiara", kind="page", time=inside.now(), item=first, replaces=(first,))
         arrivals = [Arrival(chiara.device_record()), Arrival(record)]
         await inside.env.store.write(lambda db: ingest_many(db, arrivals, now=inside.now()))
-        strange, own = (await ann.items.history(page.id)).versions
+        strange, own = (await ann.library.items.history(page.id)).versions
         assert (strange.hidden, strange.head, own.hidden, own.head) == ("stranger", False, None, True)
         shown = await seen(ann, page.id)
         assert (shown.title, len(shown.contributors)) == ("Rye", 1)
-        await refused(ann.pages.merge(page.id, MergeRequest(), timeout_s=5), ErrorCode.CONFLICT)
-        await ann.pages.merge(page.id, MergeRequest((f"{page.id}@2",)), timeout_s=5)
+        await refused(ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5), ErrorCode.CONFLICT)
+        await ann.library.pages.merge(page.id, MergeRequest((f"{page.id}@2",)), timeout_s=5)
         shown = await seen(ann, page.id)
         assert (shown.title, shown.author, len(shown.heads)) == ("Rye, by Chiara", own.author, 1)
 
@@ -182,15 +198,17 @@ async def test_a_file_that_changed_does_not_hide_what_others_wrote(tmp_path: Pat
     path = tmp_path / "rye.md"
     path.write_text(TEXT)
     async with friends(tmp_path / "homes") as (ann, ben):
-        page = await ann.items.publish(PublishRequest(path=str(path), kind=Kind.PAGE, audience="public"))
+        page = await ann.library.items.publish(
+            PublishRequest(path=str(path), kind=Kind.PAGE, audience="public")
+        )
         await reaches(ben, page)
-        bens = await ben.items.edit(page.id, EditRequest(text=TEXT.replace("230", "240")))
+        bens = await ben.library.items.edit(page.id, EditRequest(text=TEXT.replace("230", "240")))
         await reaches(ann, bens)
         path.write_text(TEXT.replace("daily", "weekly"))
-        again = await ann.items.publish(PublishRequest(path=str(path)))
+        again = await ann.library.items.publish(PublishRequest(path=str(path)))
         assert (again.item, again.kind) == (page.id, "page")
         assert any("2 current versions" in warning for warning in again.warnings)
-        await ann.pages.merge(page.id, MergeRequest(), timeout_s=5)
+        await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)
         assert (await seen(ann, page.id)).text == TEXT.replace("daily", "weekly").replace("230", "240")
 
 

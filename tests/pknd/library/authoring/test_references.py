@@ -24,16 +24,16 @@ async def test_four_characters_name_an_item_where_they_are_unique(tmp_path: Path
     async with inside.running() as ann:
 
         async def shown(ref: str) -> str:
-            return (await ann.items.show(ref, fetch=False, timeout_s=1)).id
+            return (await ann.library.items.show(ref, fetch=False, timeout_s=1)).id
 
-        first = (await ann.items.publish(PublishRequest(text="# Tides"))).id
+        first = (await ann.library.items.publish(PublishRequest(text="# Tides"))).id
         short = first.removeprefix(BEGINNING)
         for ref in (short[:4], short[:8], short[:10], first[:11], first, f"pkn:{first}"):
             assert await shown(ref) == first
         with pytest.raises(DomainError, match="too short") as error:
             await shown(short[:3])
         assert error.value.code == ErrorCode.BAD_REFERENCE
-        newer = (await ann.items.edit(short[:4], EditRequest(title="Tides of the sea"))).id
+        newer = (await ann.library.items.edit(short[:4], EditRequest(title="Tides of the sea"))).id
         assert await shown(short[:4]) == newer
         assert await shown(short[:4] + FIRST_VERSION) == first
 

@@ -27,13 +27,13 @@ from tests.support.inside import Inside
 async def test_one_version_is_not_taken_back_alone_nor_all_for_one(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as daemon:
-        first = await daemon.items.publish(PublishRequest(text="# Tides\n\nonce", audience="private"))
-        await daemon.items.edit(first.id, EditRequest(text="# Tides\n\ntwice"))
+        first = await daemon.library.items.publish(PublishRequest(text="# Tides\n\nonce", audience="private"))
+        await daemon.library.items.edit(first.id, EditRequest(text="# Tides\n\ntwice"))
         with pytest.raises(DomainError) as error:
-            await daemon.items.retract(f"{first.id}@1")
+            await daemon.library.items.retract(f"{first.id}@1")
         assert first.id in in_words(error.value.hint)
-        assert len((await daemon.items.history(first.id)).versions) == 2
-        assert (await daemon.items.retract(first.id)).versions == 2
+        assert len((await daemon.library.items.history(first.id)).versions) == 2
+        assert (await daemon.library.items.retract(first.id)).versions == 2
 
 
 def _garden(folder: Path, notes: int) -> None:
@@ -53,13 +53,13 @@ async def _import(one: Inside, *paths: Path) -> None:
 
 
 async def _retracted(daemon: Daemon, request: RetractRequest) -> RetractSummary:
-    *_, last = [one async for one in daemon.items.retract_all(request)]
+    *_, last = [one async for one in daemon.library.items.retract_all(request)]
     assert isinstance(last, RetractSummary)
     return last
 
 
 async def _titles(daemon: Daemon) -> list[str]:
-    return sorted(one.title for one in (await daemon.items.listed(ListFilter(limit=200))).items)
+    return sorted(one.title for one in (await daemon.library.items.listed(ListFilter(limit=200))).items)
 
 
 async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_pa
         planned = await _retracted(daemon, replace(old, dry_run=True))
         assert {one.audience for one in planned.items} == {"public"}
         assert (len(planned.items), len(await _titles(daemon))) == (40, 41)
-        work = daemon.items.retract_all(old)
+        work = daemon.library.items.retract_all(old)
         assert await anext(work) == Progress(0, 40)
         first = await anext(work)
         await work.aclose()
@@ -121,12 +121,14 @@ async def test_a_secret_is_published_to_others_only_if_that_is_said(tmp_path: Pa
             PublishRequest(text=key.read_text(), audience="public"),
         ):
             with pytest.raises(DomainError, match="a private key") as error:
-                await daemon.items.publish(request)
+                await daemon.library.items.publish(request)
             assert error.value.code == ErrorCode.CONFIDENTIAL
         assert await _titles(daemon) == []
-        assert (await daemon.items.publish(PublishRequest(path=str(key), audience="private"))).readers == 0
-        other = await daemon.items.publish(PublishRequest(text="# Tides", audience="public"))
+        assert (
+            await daemon.library.items.publish(PublishRequest(path=str(key), audience="private"))
+        ).readers == 0
+        other = await daemon.library.items.publish(PublishRequest(text="# Tides", audience="public"))
         with pytest.raises(DomainError, match="a private key"):
-            await daemon.items.edit(other.id, EditRequest(path=str(key)))
+            await daemon.library.items.edit(other.id, EditRequest(path=str(key)))
         said = PublishRequest(path=str(key), audience="public", secret=True)
-        assert (await daemon.items.publish(said)).audience == "public"
+        assert (await daemon.library.items.publish(said)).audience == "public"

@@ -38,10 +38,10 @@ async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(
             [hit] = await hits(ben, words)
             assert "syzygy" not in (hit.passage or "")
 
-        await ann.items.edit(kept.item, EditRequest(title="Floods", text="for the race"))
+        await ann.library.items.edit(kept.item, EditRequest(title="Floods", text="for the race"))
         for one in (ann, ben):
             await finds(one, "syzygy", "Floods")
-        assert not ben.people.view.doubted
+        assert not ben.social.people.view.doubted
     assert holds(tmp_path / "ann", b"syzygy") and not holds(tmp_path / "ben", b"syzygy")
 
 
@@ -50,11 +50,11 @@ async def test_the_words_count_only_within_the_horizon(tmp_path: Path) -> None:
         site.answers["/t"] = told(PAGE)
         await keep(ann, site.url("/t"), "public")
         await finds(ben, "syzygy", TITLE)
-        await ben.people.untrust("Ann")
+        await ben.social.people.untrust("Ann")
         await finds(ben, "syzygy")
         await finds(ben, "moons", TITLE)
-        assert (await ben.items.bookmarks(BookmarkFilter())).total == 0
-        await ben.people.trust(did_key(ann.people.view.me), petname="Ann")
+        assert (await ben.library.items.bookmarks(BookmarkFilter())).total == 0
+        await ben.social.people.trust(did_key(ann.social.people.view.me), petname="Ann")
         await finds(ben, "syzygy", TITLE)
 
 
@@ -62,7 +62,7 @@ async def test_a_page_is_saved_later_changes_vanishes_and_is_retracted(tmp_path:
     async with serving() as site, Inside("Ann", tmp_path).running() as ann:
         url = site.url("/t")
         site.answers["/t"] = site.answers["/shared"] = told(PAGE)
-        first = await ann.items.publish(PublishRequest(url=url, tags=("sea",)))
+        first = await ann.library.items.publish(PublishRequest(url=url, tags=("sea",)))
         assert first.audience == "private" and "private network" in first.warnings[0] and not site.requests
         later = await keep(ann, url)
         assert (later.item, later.title) == (first.item, TITLE)
@@ -73,9 +73,9 @@ async def test_a_page_is_saved_later_changes_vanishes_and_is_retracted(tmp_path:
         assert "404" in (await keep(ann, url, note="it has gone")).warnings[0]
         await finds(ann, "perigee tag:sea", TITLE)
         await finds(ann, "syzygy")
-        await ann.items.retract(first.item)
+        await ann.library.items.retract(first.item)
 
-        await ann.items.publish(PublishRequest(url=site.url("/shared"), audience="public"))
+        await ann.library.items.publish(PublishRequest(url=site.url("/shared"), audience="public"))
         unasked = await keep(ann, site.url("/shared"))
         assert unasked.unchanged and "left out" in unasked.warnings[0]
     assert not holds(tmp_path / "ann", b"perigee")
@@ -124,15 +124,17 @@ async def test_an_address_of_several_people_shows_once(tmp_path: Path) -> None:
             (ben, "http://www.example.org/knots/?utm_source=x", "climbing", "the bowline"),
             (ann, "https://example.org/bread", "food", "read later"),
         ):
-            kept = await who.items.publish(PublishRequest(url=url, tags=(tag,), text=note, audience="public"))
+            kept = await who.library.items.publish(
+                PublishRequest(url=url, tags=(tag,), text=note, audience="public")
+            )
             await reaches(ben, kept)
             await seen(ben, kept.id)
-        bread, knots = (await ben.items.bookmarks(BookmarkFilter())).bookmarks
+        bread, knots = (await ben.library.items.bookmarks(BookmarkFilter())).bookmarks
         assert [(one.author_name, one.tags, one.note) for one in knots.kept_by] == [
             ("Ben", ("climbing",), "the bowline"),
             ("Ann", ("sea/rope",), "read later"),
         ]
-        assert (await ben.items.bookmarks(BookmarkFilter(popular=True))).bookmarks == (knots, bread)
-        assert (await ben.items.bookmarks(BookmarkFilter(tags=("sea",)))).bookmarks == (knots,)
+        assert (await ben.library.items.bookmarks(BookmarkFilter(popular=True))).bookmarks == (knots, bread)
+        assert (await ben.library.items.bookmarks(BookmarkFilter(tags=("sea",)))).bookmarks == (knots,)
         assert len(await hits(ann, "knots")) == 1
         assert len(await hits(ben, "later")) == 2

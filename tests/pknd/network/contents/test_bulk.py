@@ -55,11 +55,11 @@ async def trusting(*daemons: Daemon) -> None:
     for one in daemons:
         for other in daemons:
             if one is not other:
-                await one.people.trust(did_key(other.people.view.me), petname=None)
+                await one.social.people.trust(did_key(other.social.people.view.me), petname=None)
 
 
 async def meet(one: Daemon, other: Daemon) -> None:
-    await one.network.dial("127.0.0.1", other.network.port)
+    await one.network.channel.dial("127.0.0.1", other.network.channel.port)
 
 
 async def arrived(inside: Inside, cid: Cid) -> None:
@@ -70,14 +70,14 @@ async def arrived(inside: Inside, cid: Cid) -> None:
 
 
 async def published(one: Inside, path: Path, audience: str = "public") -> Cid:
-    made = await one.daemon.items.publish(PublishRequest(path=str(path), audience=audience))
+    made = await one.daemon.library.items.publish(PublishRequest(path=str(path), audience=audience))
     return parse_cid(made.id)
 
 
 async def fetched(inside: Inside, cid: Cid) -> FetchSummary:
     last: Progress | FetchSummary | None = None
     async with asyncio.timeout(PATIENCE_SECONDS):
-        async for step in inside.daemon.items.fetch(cid_text(cid), timeout_s=PATIENCE_SECONDS):
+        async for step in inside.daemon.library.items.fetch(cid_text(cid), timeout_s=PATIENCE_SECONDS):
             last = step
     assert isinstance(last, FetchSummary)
     return last
@@ -85,14 +85,14 @@ async def fetched(inside: Inside, cid: Cid) -> FetchSummary:
 
 async def whole(inside: Inside, cid: Cid, **bounds: int) -> bytes:
     async with asyncio.timeout(PATIENCE_SECONDS):
-        got = await inside.daemon.items.payload(
+        got = await inside.daemon.library.items.payload(
             cid_text(cid), timeout_s=PATIENCE_SECONDS, hidden=False, saves=False, **bounds
         )
         return b"".join([chunk async for chunk in got.chunks])
 
 
 def bytes_from(inside: Inside, other: Inside) -> int:
-    return inside.daemon.network.links[other.env.keys.device].bytes_in
+    return inside.daemon.network.channel.links[other.env.keys.device].bytes_in
 
 
 @asynccontextmanager
@@ -144,22 +144,22 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
         assert (await fetched(ben, item)).complete
         for start in range(0, SIZE, MB):
             chunk = data[start : start + MB]
-            ben.daemon.blocks._cache[raw_cid(chunk)] = bytes(len(chunk))
+            ben.daemon.network.blocks._cache[raw_cid(chunk)] = bytes(len(chunk))
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
-        link = cat.daemon.network.links[ben.env.keys.device]
+        link = cat.daemon.network.channel.links[ben.env.keys.device]
         await arrived(cat, item)
         assert await whole(cat, item) == data
         await link.wait_over()
         assert link.ended is not None and link.ended.is_violation
-        assert ann.env.keys.device in cat.daemon.network.links
+        assert ann.env.keys.device in cat.daemon.network.channel.links
 
 
 async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with three(tmp_path) as (ann, ben, cat):
-        await ann.daemon.people.untrust(did_key(cat.daemon.people.view.me))
+        await ann.daemon.social.people.untrust(did_key(cat.daemon.social.people.view.me))
         await published(ann, written(tmp_path, content("not for cat")), "trusted")
         await until("the sealed one", lambda: bool(ben.env.store.read_now(_items)))
         [item] = ben.env.store.read_now(_items)
@@ -169,7 +169,7 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
             lambda db: [Cid(cid) for (cid,) in db.execute("SELECT cid FROM block WHERE place = 1")]
         )
         assert len(chunks) == 12
-        link = cat.daemon.network.links[ann.env.keys.device]
+        link = cat.daemon.network.channel.links[ann.env.keys.device]
         read: list[Cid] = []
 
         def noted(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
@@ -209,11 +209,11 @@ async def test_a_reader_gets_the_beginning_while_the_rest_comes_and_may_leave(tm
     async with three(tmp_path) as (ann, ben, _):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        got = await ben.daemon.items.payload(cid_text(item), timeout_s=PATIENCE_SECONDS)
+        got = await ben.daemon.library.items.payload(cid_text(item), timeout_s=PATIENCE_SECONDS)
         first = await anext(got.chunks)
         assert first == data[:MB]
         await got.chunks.aclose()
-        await until("the fetch to end", lambda: not ben.daemon.fetcher._tasks)
+        await until("the fetch to end", lambda: not ben.daemon.network.fetcher._tasks)
         assert await whole(ben, item) == data
         assert bytes_from(ben, ann) < 40 * MB + 6 * MB
 
@@ -235,7 +235,7 @@ async def test_who_does_not_answer_does_not_hold_up_the_end(
     async with three(tmp_path) as (ann, ben, _):
         await silent.start()
         try:
-            await ben.daemon.network.dial(LOOPBACK, silent.port)
+            await ben.daemon.network.channel.dial(LOOPBACK, silent.port)
             item = await published(ann, written(tmp_path, content("nobody waits")))
             await arrived(ben, item)
             async with asyncio.timeout(20):
@@ -286,7 +286,7 @@ async def test_a_reader_who_leaves_with_the_last_byte_leaves_a_content_that_is_c
         await arrived(ben, item)
         assert await whole(ben, item) == data
         has_left.set()
-        await until("the fetch to end", lambda: not ben.daemon.fetcher._tasks)
+        await until("the fetch to end", lambda: not ben.daemon.network.fetcher._tasks)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         assert ben.env.store.read_now(lambda db: is_complete(db, row))
 
@@ -312,7 +312,7 @@ async def test_a_fetch_that_ends_while_the_disk_works_waits_for_it(
         await until("a block to be on its way to the disk", began.is_set)
         got.cancel()
         await asyncio.wait((got,))
-        [fetch] = ben.daemon.fetcher._tasks
+        [fetch] = ben.daemon.network.fetcher._tasks
         await asyncio.wait((fetch,), timeout=0.2)
         assert not fetch.done()
         may_end.set()
@@ -342,7 +342,7 @@ async def test_a_block_that_two_have_brought_counts_once(
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
-        async for step in ben.daemon.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
+        async for step in ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
             if isinstance(step, Progress):
                 assert step.done <= ben.env.store.read_now(lambda db: bytes_used(db, row))
         assert isinstance(step, FetchSummary) and step.complete
@@ -377,7 +377,7 @@ async def test_without_its_author_it_is_said_that_nobody_online_holds_it(tmp_pat
             await meet(b, a)
             item = await published(ann, written(tmp_path, content("away")))
             await arrived(ben, item)
-        await until("Ann to be gone", lambda: not b.network.links)
+        await until("Ann to be gone", lambda: not b.network.channel.links)
         with pytest.raises(DomainError, match="no connected peer has the content"):
             await whole(ben, item)
 
@@ -387,11 +387,11 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
     async with three(tmp_path) as (ann, ben, _):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        fetch = ben.daemon.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS)
+        fetch = ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS)
         async for step in fetch:
             if isinstance(step, Progress) and step.done:
                 break
-        await ann.daemon.items.retract(cid_text(item))
+        await ann.daemon.library.items.retract(cid_text(item))
         async with asyncio.timeout(PATIENCE_SECONDS):
             async for _ in fetch:
                 continue
@@ -411,9 +411,9 @@ async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(
         others = [await published(ben, written(tmp_path, b"a note", f"{n}.txt")) for n in range(3)]
         await arrived(ben, item)
         async with asyncio.timeout(PATIENCE_SECONDS):
-            async for step in ben.daemon.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
+            async for step in ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
                 if isinstance(step, Progress) and step.done and others:
-                    await ben.daemon.items.retract(cid_text(others.pop()))
+                    await ben.daemon.library.items.retract(cid_text(others.pop()))
         assert isinstance(step, FetchSummary) and step.complete
         assert await whole(ben, item) == data
 
@@ -423,10 +423,10 @@ async def test_a_text_is_shown_once_it_came(tmp_path: Path) -> None:
     async with three(tmp_path) as (ann, ben, _):
         item = await published(ann, written(tmp_path, text.encode(), "tides.txt"))
         await arrived(ben, item)
-        detail = await ben.daemon.items.show(cid_text(item), fetch=False, timeout_s=1)
+        detail = await ben.daemon.library.items.show(cid_text(item), fetch=False, timeout_s=1)
         assert detail.text_state is TextState.UNREACHABLE
         assert (await fetched(ben, item)).complete
-        detail = await ben.daemon.items.show(cid_text(item), fetch=False, timeout_s=1)
+        detail = await ben.daemon.library.items.show(cid_text(item), fetch=False, timeout_s=1)
         assert detail.text_state is TextState.CUT and detail.text is not None
         assert text.startswith(detail.text)
 
@@ -455,20 +455,20 @@ async def test_a_disk_that_fills_up_on_the_way_says_so_and_the_fetch_goes_on_onc
         await arrived(ben, item)
         ballast = volume / "ballast"
         # Taken after it was found that there is room, as others on the volume do.
-        make_room = ben.daemon.retention.make_room
+        make_room = ben.daemon.network.retention.make_room
 
         async def late(size: int) -> None:
             await make_room(size)
             room = os.statvfs(volume)
             ballast.write_bytes(bytes(max(0, room.f_bavail * room.f_frsize - 6 * MB)))
 
-        ben.daemon.fetcher._room = _Room(late)
+        ben.daemon.network.fetcher._room = _Room(late)
         with pytest.raises(DomainError, match="no room"):
             await fetched(ben, item)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         assert not ben.env.store.read_now(lambda db: is_complete(db, row))
         ballast.unlink()
-        ben.daemon.fetcher._room = ben.daemon.retention
+        ben.daemon.network.fetcher._room = ben.daemon.network.retention
         assert await whole(ben, item) == data
 
 

@@ -40,19 +40,19 @@ def spoil(home: Path) -> int:
 
 
 async def published(one: Inside, path: Path, audience: str) -> str:
-    return (await one.daemon.items.publish(PublishRequest(path=str(path), audience=audience))).id
+    return (await one.daemon.library.items.publish(PublishRequest(path=str(path), audience=audience))).id
 
 
 async def meet(one: Inside, other: Inside, item: str) -> None:
     """Let one trust another, connect, and have the record of an item."""
-    await one.daemon.people.trust(did_key(other.daemon.people.view.me), petname=None)
-    await one.daemon.network.dial("127.0.0.1", other.daemon.network.port)
+    await one.daemon.social.people.trust(did_key(other.daemon.social.people.view.me), petname=None)
+    await one.daemon.network.channel.dial("127.0.0.1", other.daemon.network.channel.port)
     await until("the record", lambda: bool(one.env.store.read_now(lambda db: get(db, parse_cid(item)))))
 
 
 async def read(one: Inside, item: str, **bounds: int) -> bytes:
     async with asyncio.timeout(40):
-        got = await one.daemon.items.payload(item, timeout_s=10, hidden=False, saves=False, **bounds)
+        got = await one.daemon.library.items.payload(item, timeout_s=10, hidden=False, saves=False, **bounds)
         return b"".join([chunk async for chunk in got.chunks])
 
 
@@ -102,7 +102,7 @@ async def test_the_own_file_repairs_what_the_disk_has_spoiled(tmp_path: Path, ag
             elsewhere.write_bytes(note.read_bytes())
             newest = await published(ann, elsewhere, audience)
             assert await read(ann, item) == note.read_bytes()
-        shown = await ann.daemon.items.show(newest, fetch=False, timeout_s=1)
+        shown = await ann.daemon.library.items.show(newest, fetch=False, timeout_s=1)
         assert await read(ann, shown.heads[0]) == note.read_bytes()
 
 
@@ -113,12 +113,12 @@ async def test_nobody_is_told_that_a_spoiled_block_is_to_be_had_here(tmp_path: P
     async with ann.running() as a, ben.running():
         item = await published(ann, note, "public")
         await meet(ben, ann, item)
-        link, cid = a.network.links[ben.env.keys.device], payload_of(ann, item).cid
-        assert await a.blocks.which(link, m.Have((cid,))) == m.Holds(b"\1")
+        link, cid = a.network.channel.links[ben.env.keys.device], payload_of(ann, item).cid
+        assert await a.network.blocks.which(link, m.Have((cid,))) == m.Holds(b"\1")
         spoil(ann.folder)
         with pytest.raises(DomainError, match="this disk has damaged"):
             await read(ann, item)
-        assert await a.blocks.which(link, m.Have((cid,))) == m.Holds(b"\0")
+        assert await a.network.blocks.which(link, m.Have((cid,))) == m.Holds(b"\0")
 
 
 async def test_a_part_that_is_here_is_read_though_the_rest_cannot_come(
@@ -136,7 +136,7 @@ async def test_a_part_that_is_here_is_read_though_the_rest_cannot_come(
         async def no_room(size: int) -> None:
             raise DomainError("no-room", "there is no room")
 
-        monkeypatch.setattr(b.retention, "make_room", no_room)
+        monkeypatch.setattr(b.network.retention, "make_room", no_room)
         assert await read(ben, item, first=MB, last=2 * MB) == film.read_bytes()[MB : 2 * MB]
         with pytest.raises(DomainError, match="no room"):
             await read(ben, item)
@@ -154,7 +154,7 @@ async def test_a_disk_that_spoils_whatever_it_is_given_ends_a_fetch(
         spoiling(ben, monkeypatch)
         with pytest.raises(DomainError):
             await read(ben, item)
-        assert a.network.links[ben.env.keys.device].bytes_out < 20 * MB
+        assert a.network.channel.links[ben.env.keys.device].bytes_out < 20 * MB
 
 
 def spoiling(one: Inside, monkeypatch: pytest.MonkeyPatch) -> None:

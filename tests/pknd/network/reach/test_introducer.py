@@ -67,7 +67,7 @@ class Scene:
         self._ends = ends
 
     async def show(self, ticket: bytes) -> Stream:
-        reader, writer = await asyncio.open_connection(LOOPBACK, self.hugo.daemon.network.port)
+        reader, writer = await asyncio.open_connection(LOOPBACK, self.hugo.daemon.network.channel.port)
         self._ends.callback(writer.close)
         writer.write(TICKET_PREFIX + ticket)
         return reader, writer
@@ -92,10 +92,10 @@ async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
         for one in (made.anna, made.bruno, made.stranger):
             await one.start()
             ends.push_async_callback(one.network.stop)
-            one.link = await one.network.dial(LOOPBACK, daemon.network.port)
+            one.link = await one.network.dial(LOOPBACK, daemon.network.channel.port)
             await one.link.send(m.Want(1, 0, ()))
         for one, other in ((made.anna, made.bruno), (made.bruno, made.anna)):
-            await daemon.people.trust(did_key(one.author), petname=one.name)
+            await daemon.social.people.trust(did_key(one.author), petname=one.name)
             await one.seek(other)
         await made.anna.sees(made.bruno)
         yield made
@@ -145,9 +145,9 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
     one[1].write(first[9:])
     assert await carries(one, other)
     assert await is_closed(await scene.show(first))
-    scene.hugo.daemon.network.tickets.seconds = 0.01
+    scene.hugo.daemon.network.channel.tickets.seconds = 0.01
     late, _ = await scene.tickets()
-    await until("the ticket to expire", lambda: scene.hugo.daemon.directory.reachability().pipes == 1)
+    await until("the ticket to expire", lambda: scene.hugo.daemon.network.directory.reachability().pipes == 1)
     assert await is_closed(await scene.show(late))
     assert await carries(other, one)
 
@@ -170,7 +170,7 @@ async def test_a_thousand_requests_cost_their_sender_the_connection(scene: Scene
     assert len(bruno.asked) <= PAIR_BURST + PAIR_RATE * (time.monotonic() - began)
     assert await bruno.link.request(m.Ping(), timeout_s=30) == m.Pong()
     with pytest.raises(ChannelError, match="refused for another"):
-        await anna.network.dial(LOOPBACK, scene.hugo.daemon.network.port)
+        await anna.network.dial(LOOPBACK, scene.hugo.daemon.network.channel.port)
 
 
 async def test_one_person_cannot_take_all_pipes_and_a_helper_has_more(scene: Scene) -> None:
@@ -206,6 +206,6 @@ async def test_open_pipes_end_with_the_consent(scene: Scene, how: str) -> None:
     if how == "off":
         await scene.hugo.config.set("reach", "off")
     else:
-        await scene.hugo.daemon.people.untrust("bruno")
+        await scene.hugo.daemon.social.people.untrust("bruno")
     assert await is_closed(one)
     await scene.anna.sees()

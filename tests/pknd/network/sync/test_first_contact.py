@@ -40,8 +40,8 @@ def count(one: Inside) -> int:
 
 
 async def trust_each_other(a: Daemon, b: Daemon) -> None:
-    await a.people.trust(did_key(b.people.view.me), petname="B")
-    await b.people.trust(did_key(a.people.view.me), petname="A")
+    await a.social.people.trust(did_key(b.social.people.view.me), petname="B")
+    await b.social.people.trust(did_key(a.social.people.view.me), petname="A")
 
 
 async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(tmp_path: Path) -> None:
@@ -51,16 +51,16 @@ async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(tmp
         await fill(old, RECORDS)
         seen: list[tuple[int, int]] = []
         answered_at = 0
-        await b.network.dial("127.0.0.1", a.network.port)
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
 
         def look() -> bool:
-            progress = b.sync.progress()
+            progress = b.network.sync.progress()
             if progress.known:
                 seen.append((progress.come, progress.known))
             return count(new) > 0
 
         await until("the first records", look)
-        async for update in b.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
+        async for update in b.library.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
             if update.result.hits and not answered_at:
                 answered_at = count(new)
         assert answered_at > 0
@@ -72,8 +72,8 @@ async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(tmp
         await until("all of them", finished)
         assert max(known for _, known in seen) >= RECORDS
         assert [come for come, _ in seen] == sorted(come for come, _ in seen)
-        await until("the end of fetching", lambda: b.sync.progress().known == 0)
-        status = a.sync.peers(), b.sync.peers()
+        await until("the end of fetching", lambda: b.network.sync.progress().known == 0)
+        status = a.network.sync.peers(), b.network.sync.peers()
         assert all(len(peers) == 1 for peers in status)
 
 
@@ -81,10 +81,12 @@ async def test_what_is_published_reaches_the_other_at_once_and_then_both_are_in_
     one, other = Inside("One", tmp_path), Inside("Other", tmp_path)
     async with one.running() as a, other.running() as b:
         await trust_each_other(a, b)
-        await b.network.dial("127.0.0.1", a.network.port)
-        await until("two peers", lambda: len(a.sync.peers()) == len(b.sync.peers()) == 1)
-        [peer] = b.sync.peers().values()
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
+        await until("two peers", lambda: len(a.network.sync.peers()) == len(b.network.sync.peers()) == 1)
+        [peer] = b.network.sync.peers().values()
         await peer.in_step.wait()
         for number in range(5):
-            await a.items.publish(PublishRequest(text=f"# Number {number}\n\ntext", audience="public"))
+            await a.library.items.publish(
+                PublishRequest(text=f"# Number {number}\n\ntext", audience="public")
+            )
         await until("all of them", lambda: count(other) == 5)

@@ -44,13 +44,13 @@ async def met(tmp_path: Path) -> AsyncIterator[tuple[Inside, Daemon, Peer, Link]
     async with inside.running() as ann:
         await peer.start()
         try:
-            link = await peer.network.dial("127.0.0.1", ann.network.port, expected=None)
+            link = await peer.network.dial("127.0.0.1", ann.network.channel.port, expected=None)
             await until("the daemon's want", lambda: bool(peer.said(m.Want)))
-            await until("the device", lambda: peer.device in ann.sync.peers())
+            await until("the device", lambda: peer.device in ann.network.sync.peers())
             await until(
                 "who it is", lambda: bool(held(inside, "device") - {b""}) and len(held(inside, "device")) == 2
             )
-            await ann.people.trust(did_key(peer.author), petname="mallory")
+            await ann.social.people.trust(did_key(peer.author), petname="mallory")
             yield inside, ann, peer, link
         finally:
             await peer.network.stop()
@@ -104,7 +104,7 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
         assert len(answered) < 10
         assert link.ended is None
         assert not held(inside, "note")
-        assert ann.sync.peers()
+        assert ann.network.sync.peers()
 
 
 async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) -> None:
@@ -116,7 +116,7 @@ async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) ->
             ids = tuple(Cid(b"\x01\x71\x12\x20" + bytes([number, n]) + bytes(30)) for n in range(256))
             await link.send(m.Refused(ids, "no"))
         await link.send(m.Refused(tuple(map(Cid, held(inside, "device"))), "no"))
-        await ann.items.publish(PublishRequest(text="# Still here\n\ntext", audience="public"))
+        await ann.library.items.publish(PublishRequest(text="# Still here\n\ntext", audience="public"))
         await until("a push", lambda: link.ended is not None or bool(peer.said(m.Push)))
         assert link.ended is None
 
@@ -132,7 +132,7 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
     ann, mallory = Inside("Ann", tmp_path), Inside("Mallory", tmp_path)
     cut_off = asyncio.Event()
     async with ann.running() as a, mallory.running() as b:
-        give = b.sync.give_records
+        give = b.network.sync.give_records
 
         async def endless(link: Link, fetch: m.Fetch, passed_on: PassedOn) -> AsyncIterator[m.Records]:
             blocks = [block async for part in give(link, fetch, passed_on) for block in part.blocks]
@@ -142,10 +142,10 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
             finally:
                 cut_off.set()
 
-        b.sync.give_records = endless  # type: ignore[assignment,method-assign]
-        note = await b.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
-        await a.people.trust(did_key(b.people.view.me), petname=None)
-        await a.network.dial("127.0.0.1", b.network.port, expected=None)
+        b.network.sync.give_records = endless  # type: ignore[assignment,method-assign]
+        note = await b.library.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
+        await a.social.people.trust(did_key(b.social.people.view.me), petname=None)
+        await a.network.channel.dial("127.0.0.1", b.network.channel.port, expected=None)
         async with asyncio.timeout(10):
             await cut_off.wait()
         await until("the note", lambda: parse_cid(note.id) in held(ann, "note"))

@@ -33,18 +33,18 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
     async with anna.running() as daemon:
 
         async def made() -> tuple[int, bool]:
-            state = (await daemon.report.status()).backup
+            state = (await daemon.faces.report.status()).backup
             return len(list(folder.glob("*"))), state is not None and state.problem is not None
 
-        assert (await daemon.report.status()).backup is None
+        assert (await daemon.faces.report.status()).backup is None
         await anna.config.set("backup_folder", str(folder))
         await until_so("the missing folder to be told", made, (0, True))
         folder.mkdir()
-        daemon.backups.changed()
+        daemon.storage.backups.changed()
         await until_so("the first backup", made, (1, False))
-        daemon.backups.changed()
+        daemon.storage.backups.changed()
         anna.offset = DAY
-        daemon.backups.changed()
+        daemon.storage.backups.changed()
         await until_so("the next night's backup", made, (2, False))
     with max(folder.iterdir()).open("rb") as file:
         assert read_header(file).author == anna.env.keys.author

@@ -31,11 +31,11 @@ async def take(one: Inside, file: Path) -> dict[str, Any]:
 
 
 async def items(one: Inside) -> dict[str, ItemSummary]:
-    return {item.title: item for item in (await one.daemon.items.listed(ListFilter())).items}
+    return {item.title: item for item in (await one.daemon.library.items.listed(ListFilter())).items}
 
 
 async def publish(one: Inside, text: str, audience: str = "public") -> str:
-    return (await one.daemon.items.publish(PublishRequest(text=text, audience=audience))).item
+    return (await one.daemon.library.items.publish(PublishRequest(text=text, audience=audience))).item
 
 
 async def test_a_file_brings_what_a_peer_would(tmp_path: Path) -> None:
@@ -47,8 +47,8 @@ async def test_a_file_brings_what_a_peer_would(tmp_path: Path) -> None:
         drag = await publish(anna, "# Drag\n\nLong ago.")
         for audience in ("private", "trusted"):
             await publish(anna, f"# For {audience} people\n\nhidden words", audience)
-        await a.items.publish(PublishRequest(path=str(film), audience="public"))
-        await a.remarks.comment(drag, CommentRequest("a remark"))
+        await a.library.items.publish(PublishRequest(path=str(film), audience="public"))
+        await a.library.remarks.comment(drag, CommentRequest("a remark"))
         done = await stream(anna, "/v1/export/bundle", path=str(first))
         assert (done["items"], done["missing"], done["size"]) == (2, [], first.stat().st_size)
         async with bruno.running() as b:
@@ -60,7 +60,7 @@ async def test_a_file_brings_what_a_peer_would(tmp_path: Path) -> None:
                 "Drag": True,
                 "film.bin": True,
             }
-            shown = await b.items.show(drag, fetch=False, timeout_s=1)
+            shown = await b.library.items.show(drag, fetch=False, timeout_s=1)
             assert (shown.text, [one.text for one in shown.comments]) == ("# Drag\n\nLong ago.", ["a remark"])
             assert (await take(bruno, first))["known"] == taken["records"]
             # Chiara knows neither, and Bruno packs Anna's items beside his own.
@@ -71,14 +71,14 @@ async def test_a_file_brings_what_a_peer_would(tmp_path: Path) -> None:
                 assert taken["packer"] == "Bruno"
                 assert sum(taken["refused"].values()) > 0
                 assert set(await items(chiara)) == {"Lift"}
-                await c.people.trust(did_key(b.people.view.me), petname="Bruno")
-                await b.people.trust(did_key(a.people.view.me), petname="Anna")
-                await b.people.vouch(did_key(a.people.view.me), withdraw=False)
+                await c.social.people.trust(did_key(b.social.people.view.me), petname="Bruno")
+                await b.social.people.trust(did_key(a.social.people.view.me), petname="Anna")
+                await b.social.people.vouch(did_key(a.social.people.view.me), withdraw=False)
                 await stream(bruno, "/v1/export/bundle", path=str(second), everybody=True)
                 await take(chiara, second)
                 assert set(await items(chiara)) == {"Lift", "Drag", "film.bin"}
             # What Anna retracts goes with her next file.
-            await a.items.retract(drag)
+            await a.library.items.retract(drag)
             await stream(anna, "/v1/export/bundle", path=str(third))
             await take(bruno, third)
             assert set(await items(bruno)) == {"film.bin", "Lift"}
@@ -113,15 +113,15 @@ async def test_sealed_items_open_for_trusted_people_alone(tmp_path: Path) -> Non
     async with anna.running() as a, bruno.running() as b, chiara.running():
         plans = await publish(anna, "# Plans\n\nhidden words", "trusted")
         await publish(anna, "# Diary", "private")
-        await a.people.trust(did_key(b.people.view.me), petname="Bruno")
+        await a.social.people.trust(did_key(b.social.people.view.me), petname="Bruno")
         await stream(bruno, "/v1/export/bundle", path=str(file))
         await take(anna, file)
         assert (await stream(anna, "/v1/export/bundle", path=str(file), to="trusted"))["items"] == 1
         assert b"hidden" not in file.read_bytes()
         assert (await take(chiara, file))["refused"] == {"sealed for others": 1} and not await items(chiara)
         assert (await take(bruno, file))["refused"] == {}
-        assert (await b.items.show(plans, fetch=False, timeout_s=1)).text == "# Plans\n\nhidden words"
-        await a.items.retract(plans)
+        assert (await b.library.items.show(plans, fetch=False, timeout_s=1)).text == "# Plans\n\nhidden words"
+        await a.library.items.retract(plans)
         await stream(anna, "/v1/export/bundle", path=str(file), to="trusted")
         await take(bruno, file)
         assert not await items(bruno)

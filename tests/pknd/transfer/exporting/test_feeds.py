@@ -23,7 +23,9 @@ PUBLIC = FeedChoice()
 
 
 async def exported(daemon: Daemon, path: Path, choice: FeedChoice = PUBLIC) -> ExportedFeed:
-    steps = [step async for step in daemon.own_feeds.export(ExportFeedRequest(str(path), choice, BASE))]
+    steps = [
+        step async for step in daemon.transfer.own_feeds.export(ExportFeedRequest(str(path), choice, BASE))
+    ]
     last = steps[-1]
     assert isinstance(last, ExportedFeed)
     return last
@@ -51,13 +53,13 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
     write_notes(tmp_path / "notes")
     async with Inside("Ann", tmp_path).running() as daemon:
         request = ImportRequest((str(tmp_path / "notes"),), "public")
-        async for _ in daemon.work.import_paths(request):
+        async for _ in daemon.transfer.work.import_paths(request):
             pass
-        await daemon.items.publish(
+        await daemon.library.items.publish(
             PublishRequest(url="https://sea.example/", text="salty", audience="public")
         )
-        await daemon.items.publish(PublishRequest(text="For friends"))
-        await daemon.items.publish(PublishRequest(text="For me alone", audience="private"))
+        await daemon.library.items.publish(PublishRequest(text="For friends"))
+        await daemon.library.items.publish(PublishRequest(text="For me alone", audience="private"))
 
         done = await exported(daemon, tmp_path / "feed.xml")
         found = read((tmp_path / "feed.xml").read_bytes())
@@ -76,14 +78,14 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
 
         # A later version is the same entry.
         (tmp_path / "notes/dunes.md").write_text("# Dunes\n\nThey wander.\n\n![a dune](red.jpg)\n")
-        async for _ in daemon.work.import_paths(request):
+        async for _ in daemon.transfer.work.import_paths(request):
             pass
         await exported(daemon, tmp_path / "feed.xml")
         [again] = [one for one in read((tmp_path / "feed.xml").read_bytes()).entries if one.title == "Dunes"]
         assert again.id == dunes.id and again.text.startswith("They wander.")
 
         # Others get in only when they are asked for.
-        await daemon.news.save("salt", WatchRequest("salty friends"))
+        await daemon.library.news.save("salt", WatchRequest("salty friends"))
         for choice, expected in (
             (FeedChoice(audience="trusted"), 4),
             (FeedChoice(audience="private"), 5),
@@ -97,12 +99,12 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
 async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path) -> None:
     write_notes(tmp_path / "notes")
     async with Inside("Ann", tmp_path).running() as daemon, aiohttp.ClientSession() as reader:
-        async for _ in daemon.work.import_paths(ImportRequest((str(tmp_path / "notes"),), "public")):
+        async for _ in daemon.transfer.work.import_paths(ImportRequest((str(tmp_path / "notes"),), "public")):
             pass
-        private = await daemon.items.publish(PublishRequest(text="For me alone", audience="private"))
-        served = await daemon.own_feeds.serve(FeedChoice())
+        private = await daemon.library.items.publish(PublishRequest(text="For me alone", audience="private"))
+        served = await daemon.transfer.own_feeds.serve(FeedChoice())
         # Who asks twice gets the same address.
-        assert await daemon.own_feeds.serve(FeedChoice()) == served
+        assert await daemon.transfer.own_feeds.serve(FeedChoice()) == served
 
         async with reader.get(served.address) as answer:
             assert (answer.status, answer.content_type) == (200, "application/atom+xml")
@@ -124,14 +126,14 @@ async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path)
             async with reader.get(address, headers=headers) as answer:
                 assert answer.status == status, (address, headers)
 
-        await daemon.browser.shut()
+        await daemon.faces.browser.shut()
         async with reader.get(served.address) as answer:
             assert answer.status == 200
-        await daemon.own_feeds.stop(served.number)
+        await daemon.transfer.own_feeds.stop(served.number)
         async with reader.get(served.address) as answer:
             assert answer.status == 404
         with pytest.raises(DomainError):
-            await daemon.own_feeds.stop(served.number)
+            await daemon.transfer.own_feeds.stop(served.number)
 
 
 async def test_a_feed_names_its_own_address(tmp_path: Path) -> None:

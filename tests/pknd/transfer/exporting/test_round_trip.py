@@ -177,13 +177,13 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
     notes, out = write(folder / "notes", files), folder / "out"
     author, friend, empty = (Inside(name, folder) for name in ("Author", "Friend", "Empty"))
     async with author.running() as a, friend.running() as b, empty.running():
-        await b.people.trust(did_key(a.people.view.me), petname="Author")
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Author")
         await stream(author, "/v1/import", paths=[str(notes)], audience="public")
         before = await everything(author)
-        await b.network.dial("127.0.0.1", a.network.port)
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
 
         async def count() -> int:
-            return len((await b.items.listed(ListFilter(limit=1000))).items)
+            return len((await b.library.items.listed(ListFilter(limit=1000))).items)
 
         await until_so("all items", count, before.total())
         assert (await stream(friend, "/v1/export/markdown", path=str(out), everybody=True))["missing"] == []

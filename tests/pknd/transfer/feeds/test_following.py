@@ -44,12 +44,12 @@ def served(*entries: str, title: str = "Wind", mark: str = "1") -> bytes:
 
 
 async def entries_of(daemon: Daemon) -> dict[str, ItemSummary]:
-    found = await daemon.items.listed(ListFilter(limit=200))
+    found = await daemon.library.items.listed(ListFilter(limit=200))
     return {one.title: one for one in found.items}
 
 
 async def only_feed(daemon: Daemon) -> Feed:
-    [feed] = (await daemon.feeds.feeds()).feeds
+    [feed] = (await daemon.transfer.feeds.feeds()).feeds
     return feed
 
 
@@ -58,30 +58,30 @@ async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Sit
     site.answers = {"/": told(page), "/rss": served(entry(1), entry(2), entry(3, "<p>A petrel</p>"))}
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        added = await daemon.feeds.add(AddFeedRequest(site.url("/"), tags=("sea",)))
+        added = await daemon.transfer.feeds.add(AddFeedRequest(site.url("/"), tags=("sea",)))
         [feed] = added.added
         assert (feed.title, feed.url, added.entries) == ("Wind", site.url("/rss"), 3)
         # The same address is the same feed.
-        assert (await daemon.feeds.add(AddFeedRequest(site.url("/rss")))).known == (feed,)
+        assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))).known == (feed,)
 
-        [line] = (await daemon.news.news(limit=10, bundled=True)).lines
+        [line] = (await daemon.library.news.news(limit=10, bundled=True)).lines
         assert (line.feed, line.count, line.item.title) == ("Wind", 3, "Entry 3")
         assert (line.item.audience, line.item.tags) == ("private", ("sea",))
         asked = QueryRequest("petrel", scope=Scope.LOCAL)
-        *_, last = [update async for update in daemon.queries.query(asked)]
+        *_, last = [update async for update in daemon.library.queries.query(asked)]
         assert [hit.title for hit in last.result.hits] == ["Entry 3"]
 
         # What the user wrote is not hidden behind what sites write.
-        mine = await daemon.items.publish(PublishRequest(text="A note", audience="private"))
-        listed = await daemon.items.listed(ListFilter(mine=True))
+        mine = await daemon.library.items.publish(PublishRequest(text="A note", audience="private"))
+        listed = await daemon.library.items.listed(ListFilter(mine=True))
         assert [one.id for one in listed.items] == [mine.id]
 
         # A bookmark of an entry's address is an item of its own.
-        bookmark = await daemon.items.publish(PublishRequest(url=site.url("/e/1")))
+        bookmark = await daemon.library.items.publish(PublishRequest(url=site.url("/e/1")))
         assert bookmark.item == bookmark.id and not bookmark.unchanged
 
         # An entry that was taken back does not come again.
-        await daemon.items.retract(line.item.item)
+        await daemon.library.items.retract(line.item.item)
         site.answers["/rss"] = served(entry(1), entry(2), entry(3), entry(4), mark="2")
         assert (await refreshed(daemon)).new == 1
         assert "Entry 3" not in await entries_of(daemon)
@@ -91,44 +91,44 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
     site.answers = {"/rss": served(entry(1), entry(2, guid="")), "/other": served(entry(1, guid="same"))}
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        await daemon.feeds.add(AddFeedRequest(site.url("/rss")))
+        await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         first = await entries_of(daemon)
-        news = await daemon.news.news(limit=10, bundled=True)
-        await daemon.news.seen(news.upto)
+        news = await daemon.library.news.news(limit=10, bundled=True)
+        await daemon.library.news.seen(news.upto)
 
         # Another feed of the site has the same entry.
-        assert (await daemon.feeds.add(AddFeedRequest(site.url("/other")))).entries == 1
+        assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url("/other")))).entries == 1
         assert (await entries_of(daemon)).keys() == first.keys()
-        await daemon.feeds.remove("2", entries=True)
+        await daemon.transfer.feeds.remove("2", entries=True)
         assert (await entries_of(daemon)).keys() == first.keys()
 
-        edited = await daemon.items.edit(first["Entry 2"].item, EditRequest(title="Mine"))
+        edited = await daemon.library.items.edit(first["Entry 2"].item, EditRequest(title="Mine"))
         moved = entry(1, "<p>Corrected</p>").replace("/e/1", "/e/one")
         site.answers["/rss"] = served(moved, entry(2, "<p>Corrected</p>", guid=""), mark="2")
         ann.offset = DAY_MS
         assert (await refreshed(daemon)).changed == 1
         now = await entries_of(daemon)
         assert now["Entry 1"].item == first["Entry 1"].item
-        assert (await daemon.items.show(now["Entry 1"].id, fetch=False, timeout_s=1)).url == site.url(
+        assert (await daemon.library.items.show(now["Entry 1"].id, fetch=False, timeout_s=1)).url == site.url(
             "/e/one"
         )
         # What the user has edited is theirs.
         assert now["Mine"].id == edited.id
         # A correction is no news.
-        assert not (await daemon.news.news(limit=10, bundled=True)).lines
+        assert not (await daemon.library.news.news(limit=10, bundled=True)).lines
 
 
 async def test_entries_expire_unless_somebody_wants_them(tmp_path: Path, site: Site) -> None:
     site.answers = {"/rss": served(*(entry(number) for number in range(1, 4)))}
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        await daemon.feeds.add(AddFeedRequest(site.url("/rss")))
+        await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         before = await entries_of(daemon)
-        await daemon.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
-        daemon.refresher.look_for_work()
+        await daemon.library.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
+        daemon.transfer.refresher.look_for_work()
 
         async def expires() -> int | None:
-            return (await daemon.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires
+            return (await daemon.library.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires
 
         await until_so("the entry to stay", expires, None)
         await keep_up(ann, 31)
@@ -142,7 +142,7 @@ async def test_entries_expire_unless_somebody_wants_them(tmp_path: Path, site: S
         assert after.keys() == {"Entry 1", "Entry 3", "Entry 4"}
         assert after["Entry 1"].item == before["Entry 1"].item
         await keep_up(ann, 366)
-        shown = await daemon.items.show(after["Entry 1"].item, fetch=False, timeout_s=1)
+        shown = await daemon.library.items.show(after["Entry 1"].item, fetch=False, timeout_s=1)
         assert shown.text is not None and "albatross" in shown.text
 
 
@@ -150,7 +150,7 @@ async def test_sites_are_asked_as_they_wish(tmp_path: Path, site: Site) -> None:
     site.answers = {"/old": redirect("/rss", "301 Moved Permanently"), "/rss": served(entry(1))}
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        await daemon.feeds.add(AddFeedRequest(site.url("/old")))
+        await daemon.transfer.feeds.add(AddFeedRequest(site.url("/old")))
         assert (await only_feed(daemon)).url == site.url("/rss")
 
         site.answers["/rss"] = told(b"", status="304 Not Modified")
@@ -181,16 +181,16 @@ async def test_lists_of_feeds_go_in_and_out(tmp_path: Path, site: Site) -> None:
     )
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
-        added = await daemon.feeds.add(AddFeedRequest(path=str(path)))
+        added = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))
         assert (len(added.added), added.refused) == (2, ("ftp://a",))
 
         async def titles() -> list[str]:
-            return [one.title for one in (await daemon.feeds.feeds()).feeds]
+            return [one.title for one in (await daemon.transfer.feeds.feeds()).feeds]
 
         await until_so("the feeds", titles, ["A", "B"])
         assert (await entries_of(daemon))["Entry 1"].tags == ("Sea-birds",)
-        path.write_text((await daemon.feeds.exported()).opml)
-        again = await daemon.feeds.add(AddFeedRequest(path=str(path)))
+        path.write_text((await daemon.transfer.feeds.exported()).opml)
+        again = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))
         assert not again.added
         assert [one.tags for one in again.known] == [("Sea-birds",)] * 2
 
@@ -209,7 +209,7 @@ async def test_an_import_follows_a_list_of_feeds(tmp_path: Path, site: Site) -> 
 
     async with ann.running() as daemon:
         planned = await asyncio.to_thread(imported, dry_run=True)
-        assert (planned["feeds"], (await daemon.feeds.feeds()).feeds) == (1, ())
+        assert (planned["feeds"], (await daemon.transfer.feeds.feeds()).feeds) == (1, ())
         # An outline without feeds is a file like others.
         done = await asyncio.to_thread(imported, dry_run=False)
         assert (done["feeds"], done["imported"]) == (1, 1)
@@ -227,26 +227,30 @@ async def test_what_is_no_feed_is_refused_with_the_reason(tmp_path: Path, site: 
             ("/no", "unreachable"),
         ):
             with pytest.raises(DomainError) as raised:
-                await daemon.feeds.add(AddFeedRequest(site.url(path)))
+                await daemon.transfer.feeds.add(AddFeedRequest(site.url(path)))
             assert raised.value.code == code
-        assert not (await daemon.feeds.feeds()).feeds
+        assert not (await daemon.transfer.feeds.feeds()).feeds
 
 
 async def test_a_shared_entry_is_a_bookmark_without_the_text(tmp_path: Path, site: Site) -> None:
     text = f'<p><a href="https://wind.example/?token=hush">Far</a> {"out at sea " * 60} a petrel</p>'
     site.answers["/rss"] = served(entry(1, text).replace("/e/1", "https://wind.example/1"), entry(2))
     async with friends(tmp_path) as (ann, ben):
-        await ann.feeds.add(AddFeedRequest(site.url("/rss")))
+        await ann.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         found = await entries_of(ann)
-        shared = await ann.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))
+        shared = await ann.library.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))
         await finds(ben, "petrel", "Entry 1")
         shown = await seen(ben, shared.id)
         assert shown.text == "Look" and "Far out" in shown.excerpt and "hush" not in shown.excerpt
-        assert (await ann.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))).unchanged
+        assert (
+            await ann.library.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))
+        ).unchanged
         with pytest.raises(DomainError, match="private network"):
-            await ann.remarks.share(found["Entry 2"].item, ShareRequest("trusted"))
-        await ann.feeds.remove("1", entries=False)
-        assert [one.id for one in (await ann.items.listed(ListFilter(mine=True))).items] == [shared.id]
+            await ann.library.remarks.share(found["Entry 2"].item, ShareRequest("trusted"))
+        await ann.transfer.feeds.remove("1", entries=False)
+        assert [one.id for one in (await ann.library.items.listed(ListFilter(mine=True))).items] == [
+            shared.id
+        ]
 
 
 async def test_a_recording_comes_when_it_is_wanted(tmp_path: Path, site: Site) -> None:
@@ -261,18 +265,20 @@ async def test_a_recording_comes_when_it_is_wanted(tmp_path: Path, site: Site) -
     whole = told(sound, kind="audio/mpeg")
     site.answers = {"/rss": served(*episodes), "/1.mp3": whole, "/2.mp3": whole[:-10]}
     async with Inside("Ann", tmp_path).running() as daemon:
-        await daemon.feeds.add(AddFeedRequest(site.url("/rss")))
+        await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         found = await entries_of(daemon)
 
         async def downloaded(title: str) -> object:
-            return [step async for step in daemon.feeds.download(DownloadRequest(found[title].item))][-1]
+            return [
+                step async for step in daemon.transfer.feeds.download(DownloadRequest(found[title].item))
+            ][-1]
 
         assert len(site.requests) == 1
         done = await downloaded("Entry 1")
         assert isinstance(done, Download) and done == await downloaded("Entry 1") and len(site.requests) == 2
         with pytest.raises(DomainError, match="broke off"):
             await downloaded("Entry 2")
-        content = await daemon.items.payload(done.item, timeout_s=5)
+        content = await daemon.library.items.payload(done.item, timeout_s=5)
         assert b"".join([part async for part in content.chunks]) == sound
         assert (content.media_type, (await seen(daemon, done.item)).audience) == ("audio/mpeg", "private")
     assert not (tmp_path / "ann" / "download").exists()
@@ -283,13 +289,15 @@ async def test_quiet_moved_and_busy_feeds(tmp_path: Path, site: Site) -> None:
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
         for path in ("/a", "/b"):
-            assert (await daemon.feeds.add(AddFeedRequest(site.url(path)))).added[0].url == site.url(path)
+            assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url(path)))).added[0].url == site.url(
+                path
+            )
         ann.offset = 80 * DAY_MS
         assert (await refreshed(daemon, "1")).changed == 1 and "If-None-Match" not in site.requests[-1]
 
         site.answers["/b"] = redirect("/a", "301 Moved Permanently")
         await refreshed(daemon, "2")
-        assert all((one.next or 0) > ann.now() for one in (await daemon.feeds.feeds()).feeds)
+        assert all((one.next or 0) > ann.now() for one in (await daemon.transfer.feeds.feeds()).feeds)
 
         site.answers["/a"] = told(b"", "Retry-After: 600", status="429 Too Many Requests")
         site.requests.clear()

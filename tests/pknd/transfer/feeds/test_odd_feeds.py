@@ -134,9 +134,9 @@ async def test_each_entry_is_one_item(tmp_path: Path, looks: list[str], titles: 
     async with serving() as site, Inside("Ann", tmp_path).running() as daemon:
         for entries in looks:
             site.answers = {"/rss": listing(entries)}
-            await daemon.feeds.add(AddFeedRequest(site.url("/rss")))
+            await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
             assert not (await refreshed(daemon)).failed
-        found = await daemon.items.listed(ListFilter())
+        found = await daemon.library.items.listed(ListFilter())
         assert sorted(one.title for one in found.items) == list(titles)
-        await daemon.items.retract(found.items[0].item)
+        await daemon.library.items.retract(found.items[0].item)
         assert (await refreshed(daemon)).new == 0

@@ -38,21 +38,24 @@ class Garden:
 
     async def follow(self, audience: str | None = None) -> ImportSummary:
         wanted = FollowRequest(str(self.folder), audience, REST)
-        async with aclosing(self.one.daemon.folders.follow(wanted)) as steps:
+        async with aclosing(self.one.daemon.transfer.folders.follow(wanted)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     return step
         raise AssertionError
 
     async def state(self) -> FollowedFolder:
-        [found] = (await self.one.daemon.folders.listed()).folders
+        [found] = (await self.one.daemon.transfer.folders.listed()).folders
         return found
 
     async def items(self) -> dict[str, ItemSummary]:
-        return {one.title: one for one in (await self.one.daemon.items.listed(ListFilter(limit=200))).items}
+        return {
+            one.title: one
+            for one in (await self.one.daemon.library.items.listed(ListFilter(limit=200))).items
+        }
 
     async def versions(self, title: str) -> int:
-        return len((await self.one.daemon.items.history((await self.items())[title].item)).versions)
+        return len((await self.one.daemon.library.items.history((await self.items())[title].item)).versions)
 
     async def titles(self) -> list[str]:
         return sorted(await self.items())
@@ -145,9 +148,9 @@ async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> Non
         await garden.becomes("Leek", "Kale", "New")
         assert await garden.versions("Leek") == 2
         assert await garden.versions("Kale") == 1
-        was = await garden.one.daemon.folders.unfollow(str(garden.folder))
+        was = await garden.one.daemon.transfer.folders.unfollow(str(garden.folder))
         assert was.files == 3
-        assert (await garden.one.daemon.folders.listed()).folders == ()
+        assert (await garden.one.daemon.transfer.folders.listed()).folders == ()
 
 
 async def test_secrets_and_files_in_doubt_stay_narrow(tmp_path: Path) -> None:

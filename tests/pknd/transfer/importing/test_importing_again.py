@@ -146,14 +146,14 @@ async def test_a_renamed_file_stays_one_item_and_nobody_speaks_of_edits(tmp_path
         notes = notes.rename(tmp_path / "vault")
         assert (await imported(ann, notes))["notes"] == []
         (notes / "winter.md").rename(notes / "frost.md")
-        published = await daemon.items.publish(PublishRequest(path=str(notes / "frost.md")))
+        published = await daemon.library.items.publish(PublishRequest(path=str(notes / "frost.md")))
         assert published.item == leek.item
         assert published.warnings == ()
         found = await items(ann)
         assert sorted(found) == ["List", "b.png", "frost"]
         assert all(len(one) == 1 for one in found.values())
         # An edit that an import replaces is still named.
-        await daemon.items.edit(published.id, EditRequest(title="Frost"))
+        await daemon.library.items.edit(published.id, EditRequest(title="Frost"))
         write(notes, {"frost.md": text + "More.\n"})
         [note] = (await imported(ann, notes))["notes"]
         assert "you edited here" in note["note"]
@@ -168,7 +168,9 @@ async def test_two_spellings_of_a_folder_are_one(tmp_path: Path) -> None:
         write(notes, {"leek.md": "# Leek\n\nChanged.\n"})
         again = await imported(ann, tmp_path / "link", notes / "plants" / ".." / ".")
         assert (again["imported"], again["unchanged"], again["gone"]) == (1, 1, [])
-        published = await daemon.items.publish(PublishRequest(path=str(tmp_path / "link/plants/kale.md")))
+        published = await daemon.library.items.publish(
+            PublishRequest(path=str(tmp_path / "link/plants/kale.md"))
+        )
         assert published.unchanged
         assert sum(map(len, (await items(ann)).values())) == 2
 
@@ -194,8 +196,8 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
             patched.setattr("pknd.transfer.importing.unfolded.capture_file", as_before)
             patched.setattr("pknd.library.authoring.publish.capture_file", as_before)
             patched.setattr("pknd.transfer.importing.survey.hrefs_of", lambda captured: captured.links)
-            await daemon.items.publish(PublishRequest(path=str(notes / "named.md"), title="My leeks"))
-            await daemon.items.publish(PublishRequest(path=str(notes / "tagged.md"), tags=("soup",)))
+            await daemon.library.items.publish(PublishRequest(path=str(notes / "named.md"), title="My leeks"))
+            await daemon.library.items.publish(PublishRequest(path=str(notes / "tagged.md"), tags=("soup",)))
             await imported(ann, notes)
         wrong = await items(ann)
         assert {title: len(found) for title, found in wrong.items()} == {
@@ -213,7 +215,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
             "Kale": set(),
         }
         for title in ("leek", "My leeks", "tagged"):
-            shown = await daemon.items.show(right[title][0].id, fetch=False, timeout_s=1)
+            shown = await daemon.library.items.show(right[title][0].id, fetch=False, timeout_s=1)
             assert (len(shown.links), shown.dated) == (1, None), title
         assert (await imported(ann, notes))["imported"] == 0
 

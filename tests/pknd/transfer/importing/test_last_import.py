@@ -34,13 +34,13 @@ async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -
         await imported(ann, notes)
         (notes / "leek.md").write_text("# leek\n\nA new version.\n")
         await imported(ann, notes, more)
-        ids = {one.title: one.id for one in (await daemon.items.listed(ListFilter())).items}
+        ids = {one.title: one.id for one in (await daemon.library.items.listed(ListFilter())).items}
         # An import that brings nothing new takes nobody's place.
         await imported(ann, notes, more)
         last = ann.env.store.read_now(last_import)
         assert last is not None and last.paths == (notes, more)
         assert {cid_text(item) for item in last.items} == {ids["pear"], ids["plum"]}
-        await daemon.items.retract(ids["pear"])
+        await daemon.library.items.retract(ids["pear"])
         last = ann.env.store.read_now(last_import)
         assert last is not None and [cid_text(item) for item in last.items] == [ids["plum"]]
 
@@ -71,8 +71,8 @@ async def test_the_name_of_a_retracted_file_is_in_no_file_of_the_home(tmp_path: 
     async with ann.running() as daemon:
         await imported(ann, note)
         await imported(ann, folder)
-        for one in (await daemon.items.listed(ListFilter())).items:
-            await daemon.items.retract(one.id)
+        for one in (await daemon.library.items.listed(ListFilter())).items:
+            await daemon.library.items.retract(one.id)
         assert await ann.env.store.erase_traces()
         data = b"".join(path.read_bytes() for path in ann.folder.rglob("*") if path.is_file())
     assert b"zanzibarine" not in data and b"quokkaland" not in data

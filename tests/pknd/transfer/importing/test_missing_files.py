@@ -43,7 +43,7 @@ async def test_what_is_gone_is_told_until_it_is_retracted(tmp_path: Path) -> Non
             assert names(summary) == ["below.md", "gone.md"]
             assert (summary["unchanged"], summary["failed"]) == (1, [])
         assert names(await run_import(anna.folder, folder / "kept.md")) == []
-        await daemon.items.retract(summary["gone"][0]["id"])
+        await daemon.library.items.retract(summary["gone"][0]["id"])
         assert names(await run_import(anna.folder, folder)) == ["gone.md"]
 
 

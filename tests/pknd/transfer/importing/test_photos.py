@@ -22,7 +22,7 @@ FILES = {"small.jpg": SMALL, "large.jpg": LARGE, "large.avif": photo("AVIF")}
 
 async def content(one: Inside, title: str) -> bytes:
     [item] = (await items(one))[title]
-    found = await one.daemon.items.payload(item.id, timeout_s=10)
+    found = await one.daemon.library.items.payload(item.id, timeout_s=10)
     data = b"".join([part async for part in found.chunks])
     assert len(data) == found.size == item.size
     return data
@@ -57,8 +57,8 @@ async def test_metadata_stays_where_it_is_wanted_or_nobody_else_sees_it(tmp_path
     async with bruno.running():
         await imported(bruno, folder, audience="public")
         wanted = PublishRequest(path=str(folder / "small.jpg"), keep_metadata=True)
-        assert not (await bruno.daemon.items.publish(wanted)).unchanged
-        assert (await bruno.daemon.items.publish(wanted)).unchanged
+        assert not (await bruno.daemon.library.items.publish(wanted)).unchanged
+        assert (await bruno.daemon.library.items.publish(wanted)).unchanged
         assert await content(bruno, "small.jpg") == SMALL
         assert (await imported(bruno, folder, keep_metadata=True))["imported"] == len(FILES) - 1
         assert [await content(bruno, name) for name in FILES] == list(FILES.values())
@@ -98,7 +98,7 @@ async def test_another_title_costs_no_copy(tmp_path: Path) -> None:
         await imported(anna, folder, audience="trusted")
         before = await content(anna, "large.jpg")
         [item] = (await items(anna))["large.jpg"]
-        await anna.daemon.items.edit(item.id, EditRequest(title="Over the reeds", tags=("birds",)))
+        await anna.daemon.library.items.edit(item.id, EditRequest(title="Over the reeds", tags=("birds",)))
         assert await content(anna, "Over the reeds") == before
         kept = sum(path.stat().st_size for path in anna.folder.rglob("*") if path.is_file())
         assert kept < len(LARGE)
@@ -126,5 +126,5 @@ async def test_formats_that_cannot_be_cleaned_are_counted(tmp_path: Path) -> Non
         assert (await imported(anna, folder, audience="public", widen=True))["with_place"] == 2
         assert (await imported(anna, folder))["with_place"] == 0
         (folder / "one.raf").write_bytes(raw + b"3")
-        published = await anna.daemon.items.publish(PublishRequest(path=str(folder / "one.raf")))
+        published = await anna.daemon.library.items.publish(PublishRequest(path=str(folder / "one.raf")))
         assert any("where it was taken" in warning for warning in published.warnings)

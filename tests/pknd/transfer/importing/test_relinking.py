@@ -61,7 +61,7 @@ async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
         [note] = done["notes"]
         assert Path(note["path"]).name.startswith("bad") and "cannot be published" in note["note"]
         links = {}
-        for summary in (await daemon.items.listed(ListFilter())).items:
+        for summary in (await daemon.library.items.listed(ListFilter())).items:
             cid = parse_cid(summary.id)
             held = ann.env.store.read_now(partial(get, cid=cid))
             assert held is not None and isinstance(held.record.body, Item)

@@ -1,0 +1,23 @@
+"""Events that a wing passes to the wings above it."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Generic, ParamSpec
+
+P = ParamSpec("P")
+
+
+class Listeners(Generic[P]):
+    """Functions that hear of an event one after the other, so lower wings first."""
+
+    def __init__(self, *first: Callable[P, Awaitable[None] | None]) -> None:
+        self._listeners = list(first)
+
+    def add(self, *listeners: Callable[P, Awaitable[None] | None]) -> None:
+        self._listeners += listeners
+
+    async def tell(self, *args: P.args, **kwargs: P.kwargs) -> None:
+        for listener in self._listeners:
+            if (work := listener(*args, **kwargs)) is not None:
+                await work

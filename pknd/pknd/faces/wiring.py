@@ -1,0 +1,54 @@
+"""Wiring of the page, the review of sharing, and the status with its alerts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from pknd.base.log import LogHistory
+from pknd.base.services import Services
+from pknd.faces.review import SharingReview
+from pknd.faces.status import StatusReport
+from pknd.faces.web.page import WebPage
+from pknd.library.wiring import LibraryWing
+from pknd.network.wiring import NetworkWing
+from pknd.social.wiring import SocialWing
+from pknd.storage.store.sources.served_feeds import served_feeds
+from pknd.storage.wiring import StorageWing
+
+
+class FacesWing:
+    def __init__(
+        self,
+        storage: StorageWing,
+        social: SocialWing,
+        network: NetworkWing,
+        library: LibraryWing,
+        services: Callable[[], Services],
+    ) -> None:
+        env, config, people, sync = storage.env, storage.config, social.people, network.sync
+        self._env, self._config = env, config
+        self.browser = WebPage(env, services)
+        self.review = SharingReview(env, people, services, social.changed.tell)
+        self.report = report = StatusReport(
+            env,
+            config,
+            people,
+            library.identity,
+            social.recovery,
+            sync,
+            network.channel,
+            network.directory,
+            network.clocks,
+            storage.backups,
+        )
+        report.add_check(library.pages.old_versions.alerts, slow=True)
+        report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
+        report.add_check(LogHistory().alerts, slow=True)
+        report.add_check(self.review.alerts)
+        report.add_check(sync.shares.alerts)
+        report.add_check(network.port_mapper.alerts)
+
+    async def start(self) -> None:
+        """Serve the page from the start, if the settings or a served feed ask for it."""
+        if self._config.config.web or bool(await self._env.store.read(served_feeds)):
+            await self.browser.start()

@@ -1,0 +1,113 @@
+"""Wiring of the services that write, read and find items."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from importlib.metadata import version
+
+from pknd.base.tasks import Loop
+from pknd.formats.http_client.client import HttpClient
+from pknd.formats.media.reader import MediaReader
+from pknd.library.authoring.duplicates import DuplicateItems
+from pknd.library.authoring.publisher import Publisher
+from pknd.library.authoring.remark_relay import RemarkRelay
+from pknd.library.authoring.remarks import Remarks
+from pknd.library.authoring.web_pages import PageFetcher
+from pknd.library.items.media import Media
+from pknd.library.items.pages import Pages
+from pknd.library.items.service import Items
+from pknd.library.items.summaries import online_holders
+from pknd.library.news.gatherer import Gatherer
+from pknd.library.news.service import NewsFeed
+from pknd.library.search.discovering import Discovering
+from pknd.library.search.reading import TextReader
+from pknd.library.search.responder import Responder
+from pknd.library.search.service import Queries
+from pknd.library.search.shared_items import SharedItems
+from pknd.network.channel.peer_link import PeerLink
+from pknd.network.handlers import PeerHandlers
+from pknd.network.sync.intake import Taken
+from pknd.network.wiring import NetworkWing
+from pknd.social.people.identity import Identity
+from pknd.social.wiring import SocialWing
+from pknd.storage.config.settings import Config
+from pknd.storage.wiring import StorageWing
+
+
+class LibraryWing:
+    def __init__(
+        self, storage: StorageWing, social: SocialWing, network: NetworkWing, stop: asyncio.Event
+    ) -> None:
+        env, config, people = storage.env, storage.config, social.people
+        channel, sync, fetcher = network.channel, network.sync, network.fetcher
+        self._people, self._network = people, network
+        self.media = Media(env.store, MediaReader())
+        # Reading a long document for the index takes seconds, for which no other file has to wait.
+        self.index_media = MediaReader()
+        self.http = HttpClient(
+            f"pkn/{version('pknd')}",
+            proxy=lambda: config.config.proxy,
+            intranet=lambda: config.config.intranet or (),
+        )
+        self.page_fetcher = PageFetcher(self.http, self.media.reader)
+        self.publisher = publisher = Publisher(
+            env,
+            config,
+            people,
+            self.media.reader,
+            announce=network.announce,
+            check_room=network.retention.check_own,
+        )
+        people.wire(self.publisher, changed=social.changed.tell, online=channel.authors)
+        self.remark_relay = RemarkRelay(env, people, network.announce)
+        self.shared = SharedItems(env, people)
+        responder = Responder(env, people, channel, sync, fetcher.withheld)
+        self.peer_handlers = PeerHandlers(
+            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, stop
+        )
+        holders = partial(online_holders, channel, env.keys.device)
+        self.duplicates = DuplicateItems(env, publisher)
+        self.queries = Queries(env, config, people, channel, sync, fetcher.withheld, holders)
+        self.discovering = discovering = Discovering(env, config, people, holders)
+        self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
+        self.news = NewsFeed(env, config, people, gatherer, holders)
+        self.identity = Identity(env, storage.home.keys, publisher, people)
+        self.remarks = remarks = Remarks(env, people, publisher, network.clocks.warning)
+        self.items = items = Items(
+            env,
+            config,
+            people,
+            publisher,
+            remarks,
+            fetcher,
+            self.media,
+            self.page_fetcher,
+            holders=holders,
+            related=discovering.related_to,
+            clock_warning=network.clocks.warning,
+        )
+        self.pages = Pages(env, config, people, publisher, items)
+        sync.on_arrival(self._arrived)
+        network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
+        # It is news that somebody joined by an invitation.
+        social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)
+        storage.config_changed.add(self._rename)
+        self.loops: dict[str, Loop] = {
+            "pass on": self.remark_relay.run,
+            "texts": TextReader(env, self.index_media).run,
+            "news": gatherer.run,
+        }
+
+    async def close(self) -> None:
+        for part in (self.index_media, self.media, self.page_fetcher):
+            await asyncio.to_thread(part.close)
+
+    async def _arrived(self, taken: Taken, link: PeerLink) -> None:
+        self._network.late_writes.begin(self.shared.arrived(taken.cited, link))
+        await self._network.records_came.tell(taken)
+
+    async def _rename(self, config: Config) -> None:
+        if config.name is not None:
+            await self.identity.rename(config.name)
+            await self._people.refresh()

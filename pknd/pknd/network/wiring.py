@@ -1,0 +1,259 @@
+"""Wiring of the services that work with other machines, and their reactions to changes."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import time
+from collections.abc import Sequence
+from functools import partial
+from importlib.metadata import version
+
+from pkn_protocol.control.people import Announcement
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.settings import ADDRESS
+from pknd.base import log
+from pknd.base.listeners import Listeners
+from pknd.base.tasks import Loop, Tasks
+from pknd.network.channel.network import Network
+from pknd.network.contents.block_provider import BlockProvider
+from pknd.network.contents.fetcher import Fetcher
+from pknd.network.contents.sketch_check import SketchCheck
+from pknd.network.devices.exchange import StateExchange
+from pknd.network.devices.inviting import DeviceInvitations
+from pknd.network.invitations.accepting import Joins
+from pknd.network.invitations.addresses import own_addresses
+from pknd.network.invitations.admission import Host, PersonAdmission
+from pknd.network.invitations.introducers import Introducers
+from pknd.network.invitations.joining import Joining, PersonAcceptance
+from pknd.network.invitations.service import InvitationDesk
+from pknd.network.peers.clocks import Clocks
+from pknd.network.peers.conduct import Conduct
+from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
+from pknd.network.peers.network_watch import NetworkWatch
+from pknd.network.peers.service import PeerDirectory
+from pknd.network.port_mapping.mapper import PortMapper
+from pknd.network.port_mapping.need import expects_others
+from pknd.network.reach.holding import Holding
+from pknd.network.reach.report import ReachReport
+from pknd.network.reach.service import Reach
+from pknd.network.retention import Retention
+from pknd.network.sync.intake import Taken
+from pknd.network.sync.service import Sync
+from pknd.social.people.device_removal import DeviceRemoval
+from pknd.social.people.devices import Devices
+from pknd.social.people.recovery_writer import RecoveryWriter
+from pknd.social.wiring import SocialWing
+from pknd.storage.config.settings import Config
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.social.people import device_record
+from pknd.storage.wiring import StorageWing
+
+MAINTENANCE_SECONDS = 300.0
+
+
+async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
+    """Make the wing and load its state. It does not listen yet."""
+    network = NetworkWing(storage, social, await _channel(storage.env))
+    await network.conduct.load()
+    await network.sync.start()
+    return network
+
+
+class NetworkWing:
+    def __init__(self, storage: StorageWing, social: SocialWing, channel: Network) -> None:
+        env, config, people, max_disk = storage.env, storage.config, social.people, storage.max_disk
+        self._env, self._config, self._social = env, config, social
+        self.channel = channel
+        self.late_writes = Tasks(_write_failed)
+        """Short writes that nobody waits for. The store finishes them before it closes."""
+        self.conduct = Conduct(env, self.late_writes.begin)
+        self.clocks = Clocks(now=env.now, monotonic=env.monotonic)
+        self.sync = sync = Sync(env, people, max_disk=max_disk)
+        self.blocks = BlockProvider(env, sync.may_see)
+        self.port_mapper = PortMapper(
+            config, lambda: channel.port, env.random_bytes, partial(expects_others, env, people)
+        )
+        self.candidates = candidates = NeighbourCandidates(people, sync, channel)
+        self.dialer = dialer = Dialer(
+            env.keys.device,
+            channel,
+            clock=env.monotonic,
+            chance=random.random,
+            known=candidates.devices,
+            describe=candidates.describe,
+        )
+        dialer.people_changed(people.view.neighbours)
+        self.discovery = LocalDiscovery(
+            env.keys.device, random_bytes=os.urandom, found=dialer.seen, gone=dialer.gone
+        )
+        self.reach = reach = Reach(
+            env, config, people, channel, dialer, self.port_mapper, chance=random.random
+        )
+        self.directory = PeerDirectory(
+            env,
+            config,
+            people,
+            sync,
+            channel,
+            dialer,
+            self.discovery,
+            reachability=ReachReport(config, people, channel, reach, self.port_mapper),
+            meeting_problem=reach.meetings.problem,
+        )
+        self.introducers = Introducers(channel, reach, self.directory.reached)
+        self.retention = Retention(env, people, online=channel.authors, max_disk=max_disk)
+        self.sketches = SketchCheck(env, found_out=people.refresh)
+        self.fetcher = fetcher = Fetcher(
+            env, people, channel, self.retention, self.sketches, catching_up=lambda: sync.progress().known > 0
+        )
+        self.holding = Holding(env, config, people, channel, fetcher, self.retention)
+        self.recovery_writer = RecoveryWriter(env, sync.announce)
+        self.invitations = desk = InvitationDesk(
+            env,
+            people,
+            lambda: own_addresses(config.config.listen.host, channel.port),
+            self.introducers,
+            self.port_mapper,
+        )
+        self.exchange = StateExchange(env, config, self._own_state_changed)
+        self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
+        self.host = Host(
+            env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
+        )
+        ways = {Kind.PERSON: PersonAcceptance(people)}
+        self.joining = Joining(env, people, channel, self.introducers, ways, reached=self.directory.reached)
+        self.joins = Joins(env, people, self.joining)
+        self.devices = Devices(env, channel.is_connected)
+        self.device_removal = DeviceRemoval(env, people, self.devices, sync)
+        self.records_came = Listeners[[Taken]](self._records_came)
+        """Told of records from peers and bundles, once they are on disk."""
+        social.changed.add(self._people_changed)
+        storage.config_changed.add(self._config_changed)
+        self.loops: dict[str, Loop] = {
+            "sync": self.sync.run,
+            "remember": self.recovery_writer.run,
+            "fetch": self.fetcher.run,
+            "sketches": self.sketches.run,
+            "dial": self.dialer.run,
+            "port": self.port_mapper.run,
+            "reach": self.reach.run,
+            "hold": self.holding.run,
+            "join": self.joining.run,
+            "own state": self.exchange.run,
+            "watch": self._watch,
+            "maintain": self._keep_maintaining,
+        }
+        if config.config.mdns:
+            self.loops["mdns"] = lambda: self.discovery.start(config.config.listen.host, channel.port)
+
+    async def disconnect(self) -> None:
+        await self.discovery.stop()
+        await self.channel.stop()
+        await self.reach.stop()
+        self.sync.close()
+
+    async def close(self) -> None:
+        try:
+            await self.fetcher.stop()
+        finally:
+            await self.blocks.close()
+
+    def announce(self, records: Sequence[Record]) -> None:
+        """Pass on own records that are new."""
+        self.sync.announce(records)
+        self.recovery_writer.published(records)
+        if self._env.store.pause.is_on:
+            self.late_writes.begin(
+                self._social.people.release_keys([one for one in records if one.kind != "grant"])
+            )
+
+    async def maintain(self) -> None:
+        """Do the work that is due every few minutes."""
+        await self.candidates.learn()
+        self.dialer.people_changed(self._social.people.view.neighbours)
+        await self._social.recovery.end_when_due()
+        await self.retention.maintain()
+        await self._env.store.maintain(now=self._env.now())
+
+    async def _keep_maintaining(self) -> None:
+        while True:
+            await asyncio.sleep(MAINTENANCE_SECONDS)
+            await self.maintain()
+
+    async def _watch(self) -> None:
+        """Reconnect after the machine slept, or has other addresses."""
+        watch = NetworkWatch(
+            wall=time.time, monotonic=time.monotonic, addresses=interface_addresses, changed=self._moved
+        )
+        await watch.run()
+
+    async def _moved(self, reason: str) -> None:
+        log.event("network.changed", reason=reason)
+        # Connections may have died without a word. A peer that does not answer is dialled again.
+        self.channel.check_all()
+        self.port_mapper.look_again()
+        if self._config.config.mdns and self.discovery.announcement is not Announcement.OFF:
+            await self.discovery.restart(self._config.config.listen.host, self.channel.port)
+        self.dialer.retry_all()
+        self.joining.retry_all()
+        await self.reach.network_changed()
+
+    async def _records_came(self, taken: Taken) -> None:
+        if await self._social.recovery.arrived(taken.added):
+            await self._social.changed.tell()
+        self.fetcher.look_for_work()
+        self.holding.look_for_work()
+
+    async def _people_changed(self) -> None:
+        await self.sync.people_changed()
+        self.recovery_writer.changed()
+        # A person who was blocked until now was refused, and would dial again only minutes later.
+        self.dialer.retry_all()
+        self.dialer.people_changed(self._social.people.view.neighbours)
+        self.fetcher.look_for_work()
+        self.holding.look_for_work()
+        await self.reach.consent_changed()
+        await self.port_mapper.need_changed()
+
+    async def _own_state_changed(self, topics: set[str]) -> None:
+        """Pass on a change of the state that the user's devices share."""
+        if topics != {ADDRESS}:
+            await self._social.people.refresh()
+            await self._social.changed.tell()
+        if ADDRESS in topics:
+            await self.directory.recall(self.candidates)
+
+    async def _config_changed(self, config: Config) -> None:
+        self.port_mapper.look_again()
+        self.holding.look_for_work()
+        await self.reach.consent_changed()
+        self.exchange.look_for_changes()
+
+
+def _write_failed(error: BaseException) -> None:
+    if isinstance(error, RuntimeError):  # the store is closed
+        log.event("daemon.late_write")
+    else:
+        log.failure("daemon.write_failed", error)
+
+
+async def _channel(env: Environment) -> Network:
+    """Make the channel, which shows the device's own record to peers."""
+    cid = await env.store.read(lambda db: device_record(db, env.keys.device))
+    held = None if cid is None else await env.store.read(lambda db: get(db, cid))
+    if held is None:
+        raise RuntimeError("the device's own record is not in the store")
+    return Network(
+        author=env.keys.author,
+        device_key=env.keys.device_key,
+        device_record=held.record.block,
+        agent=f"pkn/{version('pknd')}",
+        random_bytes=os.urandom,
+        clock=env.monotonic,
+    )

@@ -1,0 +1,36 @@
+"""Wiring of people and circles."""
+
+from __future__ import annotations
+
+from pknd.base.listeners import Listeners
+from pknd.social.people.circles import NamedCircles
+from pknd.social.people.founding_records import founding_records
+from pknd.social.people.recovery import Recovery
+from pknd.social.people.service import People
+from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.records.void_records import resume_removals
+from pknd.storage.store.settings import put_setting
+from pknd.storage.wiring import StorageWing
+
+
+async def open_social(storage: StorageWing) -> SocialWing:
+    """Found the user's identity if it is new, finish what the last run left, and read whom they trust."""
+    env, settings = storage.env, storage.config.config
+    await env.store.write(lambda db: founding_records(db, env, settings.name))
+    await env.store.write(lambda db: put_setting(db, OWNER, env.keys.author))
+    await env.store.write(lambda db: resume_removals(db, env.keys.device))
+    social = SocialWing(storage)
+    await social.recovery.resume()
+    await social.people.refresh()
+    return social
+
+
+class SocialWing:
+    def __init__(self, storage: StorageWing) -> None:
+        env, config = storage.env, storage.config
+        self.people = people = People(env, max_disk=storage.max_disk)
+        self.recovery = Recovery(env, storage.home.keys, people)
+        self.circles = NamedCircles(env, people)
+        self.changed = Listeners[[]]()
+        """Told when trust, names or circles have changed."""
+        config.worked_out = lambda key: people.view.names.get(env.keys.author) if key == "name" else None

@@ -1,0 +1,67 @@
+"""Wiring of imports, exports, followed folders and feeds."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Awaitable, Callable
+
+from pknd.base.tasks import Loop
+from pknd.formats.media.feed_reader import FeedReader
+from pknd.library.authoring.retract import Retracting
+from pknd.library.items.verifier import Verifier
+from pknd.library.wiring import LibraryWing
+from pknd.network.peers.mdns import has_network
+from pknd.network.wiring import NetworkWing
+from pknd.social.wiring import SocialWing
+from pknd.storage.wiring import StorageWing
+from pknd.transfer.exporting.bundle_in import BundleImport
+from pknd.transfer.exporting.exports import Exports
+from pknd.transfer.exporting.feed_writer import FeedWriter
+from pknd.transfer.exporting.own_feeds import OwnFeeds
+from pknd.transfer.feeds.enclosures import Enclosures
+from pknd.transfer.feeds.refresher import Refresher
+from pknd.transfer.feeds.service import FeedService
+from pknd.transfer.folders.service import Folders
+from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.work import LongWork
+
+
+class TransferWing:
+    def __init__(
+        self,
+        storage: StorageWing,
+        social: SocialWing,
+        network: NetworkWing,
+        library: LibraryWing,
+        site: Callable[[], Awaitable[str]],
+    ) -> None:
+        env, config, people, publisher = storage.env, storage.config, social.people, library.publisher
+        self.feed_reader = FeedReader()
+        self.refresher = refresher = Refresher(
+            env, config, publisher, library.http, self.feed_reader, online=has_network, chance=random.random
+        )
+        self.feeds = FeedService(
+            env,
+            refresher,
+            self.feed_reader,
+            Retracting(env, people, publisher),
+            Enclosures(env, publisher, library.http),
+        )
+        importer = Importer(env, publisher, config)
+        self.folders = Folders(env, importer, config)
+        bundles = BundleImport(
+            env,
+            people,
+            take=network.sync.take_packed,
+            arrived=network.records_came.tell,
+            has_room=network.retention.has_room,
+            completed=network.sketches.content_came,
+        )
+        self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles)
+        self.exports = Exports(env, people, library.items.contents)
+        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, library.queries), site)
+        self.loops: dict[str, Loop] = {"feeds": refresher.run, "folders": self.folders.run}
+
+    async def close(self) -> None:
+        await asyncio.to_thread(self.feed_reader.close)
