@@ -45,7 +45,7 @@ BENCHMARKS = (
 
 
 _ROOT = Path(__file__).resolve().parent.parent
-_PACKAGES = ("cli/pkn_cli", "pknd/pknd", "protocol/pkn_protocol")
+_PACKAGES = ("cli/pkn_cli", "cli/pkn_client", "pknd/pknd", "protocol/pkn_protocol")
 
 
 def main(names: list[str]) -> int:

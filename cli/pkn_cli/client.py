@@ -1,369 +1,42 @@
-"""Client of the control API (docs/control-api.md): HTTP over a Unix socket that both ends check."""
+"""The library's client as commands use it: its errors are failures with an exit status."""
 
 from __future__ import annotations
 
-import json
-import os
-import socket
-import stat
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from http import HTTPStatus
-from pathlib import Path
-from typing import Any
-from urllib.parse import quote, unquote, urlencode
 
-from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion
-from pkn_cli.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
-from pkn_cli.home import control_socket
-from pkn_cli.process import daemon_process
-from pkn_cli.reply import Reply
-from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
-from pkn_protocol.control.socket_rules import UnsafeSocket, check_folder, check_peer
-from pkn_protocol.http_heads import BadReply, request_head
+from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion, as_failure, as_failures
+from pkn_cli.reporting import tell, wants_json
+from pkn_client import Error, calls
+from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, error_of
+from pkn_protocol.control.routes import Result
 
-JsonObject = dict[str, Any]
-Parameters = Sequence[tuple[str, str]]
-
-# The daemon answers such requests at once. The rest is for a very busy machine.
-ANSWER_SECONDS = 60.0
-# Between two lines of a stream or two pieces of a content: a large file is hashed, or a peer is slow.
-STREAM_SECONDS = 600.0
-_CONNECT_SECONDS = 5.0
-# A reply may carry a text of 16 MiB, and JSON may make six characters of one.
-_REPLY_BYTES = 128 * 1024 * 1024
-_PIECE_BYTES = 256 * 1024
-# Errors in what the user typed. All others depend on the state of the daemon, and may pass.
-_WRONG_USAGE = frozenset(
-    {
-        ErrorCode.BAD_REQUEST,
-        ErrorCode.BAD_QUERY,
-        ErrorCode.BAD_REFERENCE,
-        ErrorCode.BAD_VALUE,
-        ErrorCode.NO_SUCH_SETTING,
-    }
-)
+# Released programs import these names from here.
+__all__ = ["ANSWER_SECONDS", "STREAM_SECONDS", "Content", "ControlClient", "JsonObject", "Parameters"]
+__all__ += ["Exit", "Failure", "NotRunning", "Starting", "Suggestion", "failure_of", "path_of", "read"]
 
 
-def path_of(*parts: str) -> str:
-    """Return the path of a route, with percent-encoded references.
-
-    Raises:
-        Failure: a reference is empty.
-    """
-    if not all(part.strip() for part in parts):
-        raise Failure("usage", "the reference is empty", "name an item or a person", status=Exit.WRONG_USAGE)
-    return "/v1/" + "/".join(quote(part.encode("utf-8", "surrogateescape"), safe="") for part in parts)
-
-
-class Content:
-    """Content of an item as it arrives; `size` is in bytes. `why_not` asks why the bytes after an offset are
-    missing.
-    """
-
-    def __init__(self, response: Reply, guard: Guard, why_not: Callable[[int], Failure | None]) -> None:
-        self._response = response
-        self._guard = guard
-        self._why_not = why_not
-        if response.length is None:
-            raise Failure("bad-answer", "pknd did not say how large the content is")
-        self.size = response.length
-        self.media_type = response.headers.get("content-type", "text/plain").partition(";")[0].strip().lower()
-
-    def pieces(self) -> Iterator[bytes]:
-        """Yield the bytes.
-
-        Raises:
-            Failure: the transfer broke off.
-        """
-        came = 0
-        while piece := self._piece():
-            came += len(piece)
-            yield piece
-        if came == self.size:
-            return
-        if self._guard.gave_up:
-            raise self._guard.failure()
-        problem = f"the transfer broke off after {came} of {self.size} bytes"
-        if (reason := self._why_not(came)) is not None:
-            raise Failure("broken-off", f"{problem}: {reason.message}", reason.hint)
-        raise Failure("broken-off", problem, "run the same command again to continue")
-
-    def _piece(self) -> bytes:
-        """Return the next bytes; none at the end, or after the transfer broke off."""
-        try:
-            return self._response.body.read1(_PIECE_BYTES)
-        except TimeoutError as error:
-            raise _too_slow(STREAM_SECONDS) from error
-        except (BadReply, ConnectionError):
-            return b""
-        finally:
-            self._guard.progressed()
-
-
-class ControlClient:
+class ControlClient(calls.Caller):
     """Client of one home's daemon. All methods raise Failure, and NotRunning if no daemon answers."""
 
-    def __init__(
-        self, home: Path, *, start_hint: str, warn: Callable[[str], None] = lambda problem: None
-    ) -> None:
-        """`warn` gets problems that the daemon reports with any reply."""
-        self._home = home
-        self._socket = control_socket(home)
-        self._start_hint = start_hint
-        self._warn = warn
+    _errors = staticmethod(as_failures)
 
-    def get(self, path: str, parameters: Parameters = (), *, seconds: float = ANSWER_SECONDS) -> JsonObject:
-        return self.ask("GET", path, parameters, seconds=seconds)
-
-    def ask(
-        self,
-        method: str,
-        path: str,
-        parameters: Parameters = (),
-        body: JsonObject | None = None,
-        *,
-        seconds: float = ANSWER_SECONDS,
-    ) -> JsonObject:
-        """Send one request, and return its JSON object."""
-        with (
-            self._opened(method, path, parameters, body, seconds) as (response, guard),
-            _explained(seconds, guard),
-        ):
-            return _parsed(_read(response))
-
-    def stream(
-        self,
-        method: str,
-        path: str,
-        parameters: Parameters = (),
-        body: JsonObject | None = None,
-        *,
-        seconds: float | None = STREAM_SECONDS,
-    ) -> Iterator[JsonObject]:
-        """Send one request, and yield JSON objects as they arrive. An `error` event is raised as Failure.
-
-        Closing the iterator closes the connection, which ends the daemon's work.
-        """
-        with self._opened(method, path, parameters, body, seconds) as (response, guard):
-            if seconds is None:
-                # This stream may be silent for days.
-                guard.close()
-            while True:
-                with _explained(seconds, guard):
-                    line = response.body.readline(_REPLY_BYTES)
-                    if guard.gave_up:
-                        raise guard.failure()
-                guard.progressed()
-                if not line:
-                    return
-                event = _parsed(line)
-                if event.get("event") == "error":
-                    raise failure_of(event.get("error"))
-                yield event
-
-    @contextmanager
-    def content(self, path: str, parameters: Parameters = ()) -> Iterator[Content]:
-        """Open an item's content, to be read in pieces."""
-
-        def why_not(came: int) -> Failure | None:
-            # A reply that has begun cannot carry an error. A request for the rest gets it instead.
-            rest = {"Range": f"bytes={came}-"}
-            try:
-                with self._opened("GET", path, parameters, None, STREAM_SECONDS, rest):
-                    return None
-            except NotRunning:
-                return None
-            except Failure as reason:
-                return reason
-
-        with self._opened("GET", path, parameters, None, STREAM_SECONDS) as (response, guard):
-            yield Content(response, guard, why_not)
-
-    @contextmanager
-    def _opened(
-        self,
-        method: str,
-        path: str,
-        parameters: Parameters,
-        body: JsonObject | None,
-        seconds: float | None,
-        headers: Mapping[str, str] | None = None,
-    ) -> Iterator[tuple[Reply, Guard]]:
-        """Open the reply to a request, its body unread. Exceptions of the reader pass through unchanged."""
-        target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
-        data = b"" if body is None else json.dumps(body).encode("ascii")
-        headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
-        connection = self._connection(seconds)
-        guard = Guard(self._answers, connection.give_up, self._not_answering)
-        try:
-            with _explained(seconds, guard):
-                try:
-                    connection.connect()
-                except (TimeoutError, BlockingIOError) as error:
-                    # The daemon accepts no connections, and the queue of the socket is full.
-                    raise self._not_answering() from error
-                guard.start()
-                response = connection.exchange(method, target, headers, data)
-                refused = _refused(response) if response.status >= HTTPStatus.BAD_REQUEST else None
-            if refused is None or refused.code != ErrorCode.STORE_DAMAGED:
-                for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():
-                    self._warn(unquote(problem))
-            if refused is not None:
-                raise refused
-            yield response, guard
-        finally:
-            guard.close()
-            connection.close()
-
-    def _connection(self, seconds: float | None) -> _Connection:
-        return _Connection(self._home, self._socket, self._start_hint, seconds)
-
-    def _answers(self) -> bool:
-        """Tell whether the daemon answers any request. An error reply counts too."""
-        connection = self._connection(PROBE_SECONDS)
-        try:
-            connection.connect()
-            connection.exchange("GET", "/v1/", {}, b"").body.read()
-        except (TimeoutError, BlockingIOError):
-            return False
-        except (BadReply, OSError, Failure):
-            # The daemon is ending, which the waiting request notices by itself.
-            return True
-        finally:
-            connection.close()
-        return True
-
-    def _not_answering(self) -> Failure:
-        pid = daemon_process(self._home)
-        end = "end it" if pid is None else f"end it with: kill -9 {pid}"
-        return Failure(
-            "timed-out",
-            f"pknd has not answered for {PATIENCE_SECONDS:.0f} s",
-            f"try again in a moment; if that does not help, {end}; then {self._start_hint}",
-        )
+    def _tell_stalled(self, error: Error) -> None:
+        if not wants_json(sys.argv[1:]):
+            tell(as_failure(error), as_json=False)
 
 
-@contextmanager
-def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
-    """Turn errors of the connection into a failure that says what happened to the daemon."""
-    try:
-        yield
-    except TimeoutError as error:
-        raise _too_slow(seconds) from error
-    except (BadReply, ConnectionError) as error:
-        if guard.gave_up:
-            raise guard.failure() from error
-        raise Failure(
-            "cut-off", "pknd ended before it answered", "pkn log and pkn status say more"
-        ) from error
+@as_failures()
+def read(shape: type[Result], reply: object) -> Result:
+    """Convert a reply to its shape, or raise Failure."""
+    return calls.read(shape, reply)
 
 
-class _Connection:
-    """HTTP connection over the Unix socket, after both safety checks of the control API."""
-
-    def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self._incoming = self._socket.makefile("rb")
-        self._home = home
-        self._path = path
-        self._start_hint = start_hint
-        self._seconds = seconds
-
-    def connect(self) -> None:
-        user = os.geteuid()
-        try:
-            about = self._path.parent.lstat()
-            self._path.lstat()
-            check_folder(
-                str(self._path.parent),
-                mode=about.st_mode,
-                owner=about.st_uid,
-                is_link=not stat.S_ISDIR(about.st_mode),
-                user_id=user,
-            )
-            self._socket.settimeout(_CONNECT_SECONDS)
-            self._socket.connect(str(self._path))
-            check_peer(sys.platform, self._socket.getsockopt, user)
-            self._socket.settimeout(self._seconds)
-        except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
-            if daemon_process(self._home) is not None:
-                raise Starting() from error
-            raise NotRunning(self._start_hint) from error
-        except UnsafeSocket as error:
-            raise Failure(
-                "unsafe-socket", f"the control socket is not safe: {error}", "correct that, and try again"
-            ) from error
-        except PermissionError as error:
-            raise Failure(
-                "unsafe-socket", f"you may not open {self._path}", "name your own home with --home"
-            ) from error
-
-    def exchange(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
-        head = request_head(method, target, {**headers, "Content-Length": str(len(body))})
-        # The daemon may refuse a request before it has read all of it. Its reply says why.
-        with suppress(BrokenPipeError, ConnectionResetError):
-            self._socket.sendall(head + body)
-        return Reply(self._incoming)
-
-    def close(self) -> None:
-        self._incoming.close()
-        self._socket.close()
-
-    def give_up(self) -> None:
-        """End the wait for a reply. Any thread may call this."""
-        with suppress(OSError):
-            self._socket.shutdown(socket.SHUT_RDWR)
-
-
-def _read(response: Reply) -> bytes:
-    if response.length is None or response.length > _REPLY_BYTES:
-        raise Failure("bad-answer", f"pknd sent an answer larger than {_REPLY_BYTES} bytes")
-    return response.body.read()
-
-
-def _parsed(data: bytes) -> JsonObject:
-    try:
-        value = json.loads(data)
-    except ValueError as error:
-        raise Failure(
-            "bad-answer",
-            "pknd sent an answer that is not JSON",
-            "check that pkn and pknd have the same version",
-        ) from error
-    if not isinstance(value, dict):
-        raise Failure("bad-answer", "pknd sent an answer that is not a JSON object")
-    return value
-
-
-def _refused(response: Reply) -> Failure:
-    try:
-        return failure_of(_parsed(_read(response)).get("error"))
-    except Failure:
-        return Failure("bad-answer", f"pknd answered with HTTP status {response.status}")
+@as_failures()
+def path_of(*parts: str) -> str:
+    """Return the path of a route, or raise Failure if a reference is empty."""
+    return "/v1/" + "/".join(map(calls.quoted, parts))
 
 
 def failure_of(error: object) -> Failure:
     """Turn the daemon's error body into a failure."""
-    if not isinstance(error, dict):
-        return Failure("bad-answer", "pknd reported an error in an unknown form")
-    candidates = [
-        Suggestion(str(entry.get("ref", "")), str(entry.get("label", "")))
-        for entry in error.get("candidates") or ()
-        if isinstance(entry, dict)
-    ]
-    code = str(error.get("code", "unknown"))
-    return Failure(
-        code,
-        str(error.get("message", "pknd reported an error")),
-        str(error.get("hint") or ""),
-        candidates=candidates,
-        status=Exit.WRONG_USAGE if code in _WRONG_USAGE else Exit.FAILED,
-    )
-
-
-def _too_slow(seconds: float | None) -> Failure:
-    # A stream without a limit still has one for connecting.
-    seconds = _CONNECT_SECONDS if seconds is None else seconds
-    return Failure("timed-out", f"pknd did not answer within {seconds:.0f} s", "pkn log may say why")
+    return as_failure(error_of(error))

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from pkn_cli.completing import COMPLETED
-from pkn_cli.context import WRITTEN, App
+from pkn_cli.context import WRITTEN, Answered, App
 from pkn_cli.failures import Failure
 from pkn_cli.referring import item, items, people, person
 
@@ -46,6 +46,8 @@ class PknCommand(click.Command):
             _check_readers(ctx)
         try:
             return super().invoke(ctx)
+        except Answered:
+            return None
         except (Failure, click.Abort, KeyboardInterrupt) as error:
             if (written := ctx.meta.pop(WRITTEN, None)) is not None:
                 from pkn_cli.writing import keep_written

@@ -13,10 +13,15 @@ from pkn_cli.output.wrapping import wrapped_for
 
 if TYPE_CHECKING:
     from pkn_cli.client import ControlClient
+    from pkn_protocol.control.routes import Request, Result, Route
 
 
 WRITTEN = "pkn.written"
 """Key of the text that the user wrote in the editor, in the context of a command."""
+
+
+class Answered(Exception):
+    """End of a command that has printed its JSON."""
 
 
 class App:
@@ -30,7 +35,7 @@ class App:
 
     @property
     def home(self) -> Path:
-        from pkn_cli.home import home_folder
+        from pkn_client.home import home_folder
 
         return home_folder(self.home_option)
 
@@ -51,6 +56,19 @@ class App:
         import shlex
 
         return f"pkn --home {shlex.quote(self.home_option)} {command}"
+
+    def answer(self, route: Route[Request, Result], request: Request | None = None) -> Result:
+        """Call the route whose reply is the command's result. With `--json` that ends the command."""
+        return self.result(route.reply, self.client.json(route, request))
+
+    def result(self, shape: type[Result], reply: object) -> Result:
+        """Return a reply as its shape. With `--json`, print it as it was received and end the command."""
+        from pkn_cli.client import read
+
+        if self.json:
+            self.print_json(reply)
+            raise Answered
+        return read(shape, reply)
 
     def print_json(self, document: object) -> None:
         """Print one JSON document on stdout, with line breaks on a terminal.

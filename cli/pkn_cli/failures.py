@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from enum import IntEnum
-from typing import NamedTuple
+
+from pkn_client import errors
+from pkn_client.errors import Suggestion as Suggestion
+
+# Errors in what the user typed. All others depend on the state of the daemon, and may pass.
+_WRONG_USAGE = ("usage", "bad-request", "bad-query", "bad-reference", "bad-value", "no-such-setting")
 
 
 class Exit(IntEnum):
@@ -18,15 +24,10 @@ class Exit(IntEnum):
     READER_GONE = 141  # SIGPIPE: the reader of our output stopped
 
 
-class Suggestion(NamedTuple):
-    """Possible meaning of an ambiguous reference. `ref` can be typed instead; `label` is foreign text."""
-
-    ref: str
-    label: str
-
-
-class Failure(Exception):
+class Failure(errors.Error):
     """Failure of a command. `message` says in one line what was wrong, `hint` what to do."""
+
+    status = Exit.FAILED
 
     def __init__(
         self,
@@ -35,29 +36,18 @@ class Failure(Exception):
         hint: str = "",
         *,
         candidates: Sequence[Suggestion] = (),
-        status: Exit = Exit.FAILED,
+        status: Exit | None = None,
     ) -> None:
-        super().__init__(message)
-        self.code = code
-        self.message = message
-        self.hint = hint
-        self.candidates = tuple(candidates)
-        self.status = status
+        super().__init__(code, message, hint, candidates=candidates)
+        self.status = self.status if status is None else status
 
 
-class NotRunning(Failure):
-    """No daemon runs for this home."""
-
-    def __init__(self, hint: str) -> None:
-        super().__init__("not-running", "pknd is not running", hint, status=Exit.NOT_RUNNING)
+class NotRunning(errors.NotRunning, Failure):
+    status = Exit.NOT_RUNNING
 
 
-class Starting(NotRunning):
-    """A daemon runs for this home, but is still starting or already stopping."""
-
-    def __init__(self) -> None:
-        super().__init__("try again in a moment: opening a large store or updating the index takes a while")
-        self.message = "pknd is starting or stopping"
+class Starting(errors.Starting, NotRunning):
+    pass
 
 
 class AlreadyTold(Failure):
@@ -75,3 +65,22 @@ class Interrupted(Failure):
 
     def __init__(self, done: str, hint: str = "") -> None:
         super().__init__("interrupted", f"interrupted: {done}", hint, status=Exit.INTERRUPTED)
+
+
+def as_failure(error: errors.Error) -> Failure:
+    """Give an error of the library its exit status."""
+    if isinstance(error, errors.NotRunning):
+        return Starting() if isinstance(error, errors.Starting) else NotRunning(error.hint)
+    status = Exit.WRONG_USAGE if error.code in _WRONG_USAGE else Exit.FAILED
+    return Failure(error.code, error.message, error.hint, candidates=error.candidates, status=status)
+
+
+@contextmanager
+def as_failures() -> Iterator[None]:
+    """Raise the library's errors as failures."""
+    try:
+        yield
+    except Failure:
+        raise
+    except errors.Error as error:
+        raise as_failure(error) from error

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.home import control_socket, home_folder
+from pkn_client.home import control_socket, home_folder
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
 from tests.cli.shapes import STATUS

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.home import home_folder
+from pkn_client.home import home_folder
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.query import QueryResult
 from pknd.storage.home import home_folder as daemons_home

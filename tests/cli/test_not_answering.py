@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.home import control_socket
+from pkn_client.home import control_socket
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
 

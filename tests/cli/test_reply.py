@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_cli.reply import Reply
+from pkn_client.reply import Reply
 from pkn_protocol.http_heads import BadReply
 
 SIZED = b"HTTP/1.1 200 OK\r\ncontent-LENGTH: 5\r\n\r\nwings"

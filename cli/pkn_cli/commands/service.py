@@ -7,8 +7,8 @@ import click
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.process import daemon_process
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, manager_of
+from pkn_client.process import daemon_process
 
 
 @click.group("service", cls=DefaultGroup, default="show")

@@ -350,7 +350,9 @@ class TagFilter:
 PUBLISH = Route("POST /v1/items", PublishRequest, Published, "Publish", status=201, large=True, slow=True)
 ITEM = Route("GET /v1/items/{item}", ShowOptions, ItemDetail, "Show an item with its text", slow=True)
 PAYLOAD = Route("GET /v1/items/{item}/payload", Wait, bytes, "Read the content, or a `Range` of it")
-FETCH = Work("POST /v1/items/{item}/fetch", Wait, FetchSummary, "Bring the content here", parameters=Wait)
+FETCH = Work(
+    "POST /v1/items/{item}/fetch", Wait, FetchSummary, "Bring the content here", parameters=Wait, slow=True
+)
 HISTORY = Route("GET /v1/items/{item}/history", NOTHING, History, "List the versions")
 EDIT = Route("PUT /v1/items/{item}", EditRequest, Published, "Write the next version", large=True, slow=True)
 RETRACT = Route("DELETE /v1/items/{item}", NOTHING, Retracted, "Retract an item, a comment or a share")

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import signal
-import sys
 import threading
 from collections.abc import Callable
 
-from pkn_cli.failures import Failure
-from pkn_cli.reporting import tell, wants_json
+from pkn_client.errors import Error
 
 # Silence before the first probe, and the time for its answer. After both the user gets a message.
 _QUIET_SECONDS = 2.5
@@ -22,14 +20,19 @@ class Guard:
     """Thread that watches one request, and gives it up when the daemon answers nothing else either.
 
     `answers` tells whether the daemon answers a small request within `PROBE_SECONDS`. `give_up` breaks the
-    connection, which ends the wait for it. `failure` says what to do.
+    connection, which ends the wait for it. `failure` says what to do; `tell` gets it early in long work.
     """
 
     def __init__(
-        self, answers: Callable[[], bool], give_up: Callable[[], None], failure: Callable[[], Failure]
+        self,
+        answers: Callable[[], bool],
+        give_up: Callable[[], None],
+        failure: Callable[[], Error],
+        tell: Callable[[Error], None],
     ) -> None:
         self._answers = answers
         self._give_up = give_up
+        self._tell = tell
         self.failure = failure
         self._over = threading.Event()
         self._progress = 0
@@ -62,5 +65,5 @@ class Guard:
                 self.gave_up = True
                 self._give_up()
                 return
-            if silent == 1 and not wants_json(sys.argv[1:]):
-                tell(self.failure(), as_json=False)
+            if silent == 1:
+                self._tell(self.failure())

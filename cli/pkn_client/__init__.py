@@ -1,0 +1,28 @@
+"""Python library for a running pknd: `pkn_client.connect().query("lift").hits`. See docs/python.md."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from os import PathLike, fspath
+from typing import TYPE_CHECKING
+from warnings import warn
+
+from pkn_client.errors import Error, NotRunning, Starting
+
+if TYPE_CHECKING:
+    from pkn_client.client import Client
+
+__all__ = ["Error", "NotRunning", "Starting", "connect"]
+
+
+def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], None] = warn) -> Client:
+    """Return a client for the daemon of `home`, else of PKN_HOME, else of the usual home.
+
+    Each call opens its own connection, so threads can share the client, and it outlasts restarts of the
+    daemon. `warn` gets problems that the daemon reports with any reply.
+    """
+    # Every command imports this package, and must not pay for loading all shapes.
+    from pkn_client.client import Client
+    from pkn_client.home import home_folder
+
+    return Client(home_folder(None if home is None else fspath(home)), warn=warn)

@@ -1,0 +1,111 @@
+"""Typed calls of declared routes."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Generator
+from contextlib import AbstractContextManager, closing
+from dataclasses import fields, is_dataclass
+from typing import Any
+from urllib.parse import quote
+
+from pkn_client.errors import Error
+from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, Transport
+from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.control.routes import Event, Request, Result, Route, Stream, parameter_name
+from pkn_protocol.control.stream import STREAM_KEY
+
+# For routes that read whole folders or large files. The guard notices a hung daemon much sooner.
+_SLOW_SECONDS = 3600.0
+
+
+class Caller(Transport):
+    """Client for any route of `pkn_protocol.control`. Without a request, its defaults hold."""
+
+    def call(self, route: Route[Request, Result], request: Request | None = None) -> Result:
+        """Return the reply of a route; for a long work or a query, its last line."""
+        with self._errors():
+            return read(route.reply, self.json(route, request))
+
+    def json(self, route: Route[Request, Any], request: Request | None = None) -> JsonObject:
+        """Return the reply as it was received, with the keys that a newer daemon has added."""
+        with self._errors():
+            if route.reply is bytes:
+                raise TypeError(f"{route} sends bytes; use open()")
+            if not isinstance(route, Stream):
+                return self.ask(
+                    *_encoded(route, request), seconds=_SLOW_SECONDS if route.slow else ANSWER_SECONDS
+                )
+            if route.last is None:
+                raise TypeError(f"{route} has no last line; use events()")
+            return dict(deque(self.lines(route, request), maxlen=1)[0][STREAM_KEY[route.last]])
+
+    def events(
+        self, route: Stream[Request, Any, Event], request: Request | None = None
+    ) -> Generator[Event, None, None]:
+        """Yield what each line of a stream carries. Closing the iterator ends the daemon's work."""
+        with self._errors(), closing(self.lines(route, request)) as lines:
+            for line in lines:
+                if not route.events:
+                    yield read(route.reply, line)
+                elif (shape := route.events.get(line["event"])) is not None:
+                    value: Any = line.get(STREAM_KEY.get(line["event"], ""))
+                    yield read(shape, value) if is_dataclass(shape) else value
+
+    def lines(
+        self, route: Stream[Request, Any, Any], request: Request | None = None
+    ) -> Generator[JsonObject, None, None]:
+        """Yield the lines of a stream as they were received."""
+        seconds = _SLOW_SECONDS if route.slow else STREAM_SECONDS if route.last else None
+        with self._errors():
+            line: JsonObject = {}
+            for line in self.stream(*_encoded(route, request), seconds=seconds):
+                yield line
+            if route.last and line.get("event") != route.last:
+                raise Error(
+                    "cut-off", "pknd ended before the work was done", "run the same command again to continue"
+                )
+
+    def open(
+        self, route: Route[Request, bytes], request: Request | None = None
+    ) -> AbstractContextManager[Content]:
+        """Open a content, to be read in pieces."""
+        with self._errors():
+            return self.content(*_encoded(route, request)[1:3])
+
+
+def read(shape: type[Result], reply: object) -> Result:
+    """Convert a reply to its shape, or raise Error. Keys of a newer daemon are ignored."""
+    try:
+        return from_json(shape, reply)
+    except BadShape as error:
+        hint = "pkn and pknd may not have the same version; restart the daemon with pkn down and pkn up"
+        raise Error("bad-answer", f"pknd sent an answer of the wrong form: {error}", hint) from error
+
+
+def quoted(reference: str) -> str:
+    """Percent-encode a part of a path, or raise Error if it is empty."""
+    if not reference.strip():
+        raise Error("usage", "the reference is empty", "name an item or a person")
+    return quote(reference.encode("utf-8", "surrogateescape"), safe="")
+
+
+def _encoded(route: Route[Any, Any], request: Any) -> tuple[str, str, Parameters, JsonObject | None]:
+    """Leave out all defaults, because an older daemon refuses keys that it does not know."""
+    if len(route.references) != len(route.names):
+        raise TypeError(f"{route} needs .of({', '.join(route.names)})")
+    if request is not None and type(request) is not route.request:
+        raise TypeError(f"{route} takes no {type(request).__name__}")
+    path = route.path.format_map(dict(zip(route.names, map(quoted, route.references), strict=True)))
+    in_url: Any
+    body, in_url = (request, route.given_parameters) if route.body else (None, request)
+    parameters = [(route.switch, "1")] if route.switch else []
+    for one in fields(in_url) if in_url else ():
+        if (value := getattr(in_url, one.name)) != one.default:
+            entries = (
+                value
+                if isinstance(value, tuple | list)
+                else [int(value) if isinstance(value, bool) else value]
+            )
+            parameters += [(parameter_name(one), str(entry)) for entry in entries]
+    return route.method, path, parameters, body and to_json(body, defaults=False)

@@ -1,0 +1,59 @@
+"""Short methods for the common calls."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+
+from pkn_client.calls import Caller
+from pkn_client.errors import Error
+from pkn_protocol.control.items import ITEM, PUBLISH, ItemDetail, Published, PublishRequest, ShowOptions
+from pkn_protocol.control.news import (
+    FOLLOW_NEWS,
+    MARK_SEEN,
+    MOST_LINES,
+    NewsFilter,
+    NewsLine,
+    SeenRequest,
+)
+from pkn_protocol.control.people import PEERS, Peers
+from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, QueryResult, Scope
+
+
+class Client(Caller):
+    """Client of one home's daemon. All methods raise Error, and NotRunning if no daemon answers."""
+
+    def publish(
+        self, text: str, *, title: str | None = None, to: str | None = None, tags: Sequence[str] = ()
+    ) -> Published:
+        """Publish a note. `to` is `public`, `trusted`, `private`, a circle or a person."""
+        tags = (tags,) if isinstance(tags, str) else tuple(tags)
+        return self.call(PUBLISH, PublishRequest(text=text, title=title, audience=to, tags=tags))
+
+    def query(self, words: str, *, limit: int = DEFAULT_HITS, local: bool = False) -> QueryResult:
+        """Search by words as `pkn query` takes them. `local`: ask no peers."""
+        return self.call(
+            QUERY, QueryRequest(words, limit=limit, scope=Scope.LOCAL if local else Scope.HORIZON)
+        )
+
+    def show(self, item: str, *, fetch: bool = True) -> ItemDetail:
+        """Return an item with its text and comments. `fetch`: ask peers for a text that is missing."""
+        return self.call(ITEM.of(item), ShowOptions(fetch=fetch))
+
+    def peers(self) -> Peers:
+        """List the known devices."""
+        return self.call(PEERS)
+
+    def news(
+        self, *, follow: bool = False, mark_seen: bool = False, circle: str | None = None
+    ) -> Generator[NewsLine, None, None]:
+        """Yield a line for each new item. `follow`: then wait for more.
+
+        `mark_seen`: lines stop being news, also for the user, once the loop has handled their whole batch.
+        """
+        for batch in self.events(FOLLOW_NEWS, NewsFilter(MOST_LINES, bundle=False, circle=circle)):
+            yield from batch.lines
+            if mark_seen:
+                self.call(MARK_SEEN, SeenRequest(batch.upto, circle))
+            if not (follow or batch.left):
+                return
+        raise Error("cut-off", "pknd has stopped", self._start_hint)

@@ -1,0 +1,41 @@
+"""Errors of the daemon, and of the way to it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+
+class Suggestion(NamedTuple):
+    """Possible meaning of an ambiguous reference. `ref` can be typed instead; `label` is foreign text."""
+
+    ref: str
+    label: str
+
+
+class Error(Exception):
+    """Failed call. `code` is stable, `message` says in one line what was wrong, and `hint` what to do."""
+
+    def __init__(
+        self, code: str, message: str, hint: str = "", *, candidates: Sequence[Suggestion] = ()
+    ) -> None:
+        super().__init__(message)
+        self.code = code
+        self.message = message
+        self.hint = hint
+        self.candidates = tuple(candidates)
+
+
+class NotRunning(Error):
+    """No daemon runs for this home."""
+
+    def __init__(self, hint: str, message: str = "pknd is not running") -> None:
+        super().__init__("not-running", message, hint)
+
+
+class Starting(NotRunning):
+    """A daemon runs for this home, but is still starting or already stopping."""
+
+    def __init__(self) -> None:
+        hint = "try again in a moment: opening a large store or updating the index takes a while"
+        super().__init__(hint, "pknd is starting or stopping")

@@ -1,0 +1,368 @@
+"""Client of the control API (docs/control-api.md): HTTP over a Unix socket that both ends check."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import stat
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote, urlencode
+
+from pkn_client.errors import Error, NotRunning, Starting, Suggestion
+from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
+from pkn_client.home import control_socket
+from pkn_client.process import daemon_process
+from pkn_client.reply import Reply
+from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
+from pkn_protocol.control.socket_rules import UnsafeSocket, check_folder, check_peer
+from pkn_protocol.http_heads import BadReply, request_head
+
+JsonObject = dict[str, Any]
+Parameters = Sequence[tuple[str, str]]
+
+# The daemon answers such requests at once. The rest is for a very busy machine.
+ANSWER_SECONDS = 60.0
+# Between two lines of a stream or two pieces of a content: a large file is hashed, or a peer is slow.
+STREAM_SECONDS = 600.0
+_CONNECT_SECONDS = 5.0
+# A reply may carry a text of 16 MiB, and JSON may make six characters of one.
+_REPLY_BYTES = 128 * 1024 * 1024
+_PIECE_BYTES = 256 * 1024
+
+
+class Content:
+    """Content of an item as it arrives; `size` is in bytes. `why_not` asks why the bytes after an offset are
+    missing.
+    """
+
+    def __init__(
+        self,
+        response: Reply,
+        guard: Guard,
+        why_not: Callable[[int], Error | None],
+        errors: Callable[[], AbstractContextManager[None]] = nullcontext,
+    ) -> None:
+        self._errors = errors
+        self._response = response
+        self._guard = guard
+        self._why_not = why_not
+        if response.length is None:
+            raise Error("bad-answer", "pknd did not say how large the content is")
+        self.size = response.length
+        self.media_type = response.headers.get("content-type", "text/plain").partition(";")[0].strip().lower()
+
+    def pieces(self) -> Iterator[bytes]:
+        """Yield the bytes.
+
+        Raises:
+            Error: the transfer broke off.
+        """
+        with self._errors():
+            yield from self._pieces()
+
+    def _pieces(self) -> Iterator[bytes]:
+        came = 0
+        while piece := self._piece():
+            came += len(piece)
+            yield piece
+        if came == self.size:
+            return
+        if self._guard.gave_up:
+            raise self._guard.failure()
+        problem = f"the transfer broke off after {came} of {self.size} bytes"
+        if (reason := self._why_not(came)) is not None:
+            raise Error("broken-off", f"{problem}: {reason.message}", reason.hint)
+        raise Error("broken-off", problem, "run the same command again to continue")
+
+    def _piece(self) -> bytes:
+        """Return the next bytes; none at the end, or after the transfer broke off."""
+        try:
+            return self._response.body.read1(_PIECE_BYTES)
+        except TimeoutError as error:
+            raise _too_slow(STREAM_SECONDS) from error
+        except (BadReply, ConnectionError):
+            return b""
+        finally:
+            self._guard.progressed()
+
+
+class Transport:
+    """Untyped requests to one home's daemon. All methods raise Error, and NotRunning if no daemon answers."""
+
+    def __init__(
+        self,
+        home: Path,
+        *,
+        start_hint: str = "start it with: pkn up",
+        warn: Callable[[str], None] = lambda problem: None,
+    ) -> None:
+        """`warn` gets problems that the daemon reports with any reply."""
+        self._home = home
+        self._socket = control_socket(home)
+        self._start_hint = start_hint
+        self._warn = warn
+
+    def get(self, path: str, parameters: Parameters = (), *, seconds: float = ANSWER_SECONDS) -> JsonObject:
+        return self.ask("GET", path, parameters, seconds=seconds)
+
+    def ask(
+        self,
+        method: str,
+        path: str,
+        parameters: Parameters = (),
+        body: JsonObject | None = None,
+        *,
+        seconds: float = ANSWER_SECONDS,
+    ) -> JsonObject:
+        """Send one request, and return its JSON object."""
+        with (
+            self._errors(),
+            self._opened(method, path, parameters, body, seconds) as (response, guard),
+            _explained(seconds, guard),
+        ):
+            return _parsed(_read(response))
+
+    def stream(
+        self,
+        method: str,
+        path: str,
+        parameters: Parameters = (),
+        body: JsonObject | None = None,
+        *,
+        seconds: float | None = STREAM_SECONDS,
+    ) -> Iterator[JsonObject]:
+        """Send one request, and yield JSON objects as they arrive. An `error` event is raised as Error.
+
+        Closing the iterator closes the connection, which ends the daemon's work.
+        """
+        with self._errors(), self._opened(method, path, parameters, body, seconds) as (response, guard):
+            if seconds is None:
+                # This stream may be silent for days.
+                guard.close()
+            while True:
+                with _explained(seconds, guard):
+                    line = response.body.readline(_REPLY_BYTES)
+                    if guard.gave_up:
+                        raise guard.failure()
+                guard.progressed()
+                if not line:
+                    return
+                event = _parsed(line)
+                if event.get("event") == "error":
+                    raise error_of(event.get("error"))
+                yield event
+
+    @contextmanager
+    def content(self, path: str, parameters: Parameters = ()) -> Iterator[Content]:
+        """Open an item's content, to be read in pieces."""
+
+        def why_not(came: int) -> Error | None:
+            # A reply that has begun cannot carry an error. A request for the rest gets it instead.
+            rest = {"Range": f"bytes={came}-"}
+            try:
+                with self._opened("GET", path, parameters, None, STREAM_SECONDS, rest):
+                    return None
+            except NotRunning:
+                return None
+            except Error as reason:
+                return reason
+
+        with self._errors(), self._opened("GET", path, parameters, None, STREAM_SECONDS) as (response, guard):
+            yield Content(response, guard, why_not, self._errors)
+
+    @contextmanager
+    def _opened(
+        self,
+        method: str,
+        path: str,
+        parameters: Parameters,
+        body: JsonObject | None,
+        seconds: float | None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Iterator[tuple[Reply, Guard]]:
+        """Open the reply to a request, its body unread. Exceptions of the reader pass through unchanged."""
+        target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
+        data = b"" if body is None else json.dumps(body).encode("ascii")
+        headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
+        connection = self._connection(seconds)
+        guard = Guard(self._answers, connection.give_up, self._not_answering, self._tell_stalled)
+        try:
+            with _explained(seconds, guard):
+                try:
+                    connection.connect()
+                except (TimeoutError, BlockingIOError) as error:
+                    # The daemon accepts no connections, and the queue of the socket is full.
+                    raise self._not_answering() from error
+                guard.start()
+                response = connection.exchange(method, target, headers, data)
+                refused = _refused(response) if response.status >= HTTPStatus.BAD_REQUEST else None
+            if refused is None or refused.code != ErrorCode.STORE_DAMAGED:
+                for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():
+                    self._warn(unquote(problem))
+            if refused is not None:
+                raise refused
+            yield response, guard
+        finally:
+            guard.close()
+            connection.close()
+
+    def _errors(self) -> AbstractContextManager[None]:
+        """Surround each call, so that a subclass can convert its errors."""
+        return nullcontext()
+
+    def _tell_stalled(self, error: Error) -> None:
+        self._warn(error.message)
+
+    def _connection(self, seconds: float | None) -> _Connection:
+        return _Connection(self._home, self._socket, self._start_hint, seconds)
+
+    def _answers(self) -> bool:
+        """Tell whether the daemon answers any request. An error reply counts too."""
+        connection = self._connection(PROBE_SECONDS)
+        try:
+            connection.connect()
+            connection.exchange("GET", "/v1/", {}, b"").body.read()
+        except (TimeoutError, BlockingIOError):
+            return False
+        except (BadReply, OSError, Error):
+            # The daemon is ending, which the waiting request notices by itself.
+            return True
+        finally:
+            connection.close()
+        return True
+
+    def _not_answering(self) -> Error:
+        pid = daemon_process(self._home)
+        end = "end it" if pid is None else f"end it with: kill -9 {pid}"
+        return Error(
+            "timed-out",
+            f"pknd has not answered for {PATIENCE_SECONDS:.0f} s",
+            f"try again in a moment; if that does not help, {end}; then {self._start_hint}",
+        )
+
+
+@contextmanager
+def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
+    """Turn errors of the connection into a failure that says what happened to the daemon."""
+    try:
+        yield
+    except TimeoutError as error:
+        raise _too_slow(seconds) from error
+    except (BadReply, ConnectionError) as error:
+        if guard.gave_up:
+            raise guard.failure() from error
+        raise Error("cut-off", "pknd ended before it answered", "pkn log and pkn status say more") from error
+
+
+class _Connection:
+    """HTTP connection over the Unix socket, after both safety checks of the control API."""
+
+    def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._incoming = self._socket.makefile("rb")
+        self._home = home
+        self._path = path
+        self._start_hint = start_hint
+        self._seconds = seconds
+
+    def connect(self) -> None:
+        user = os.geteuid()
+        try:
+            about = self._path.parent.lstat()
+            self._path.lstat()
+            check_folder(
+                str(self._path.parent),
+                mode=about.st_mode,
+                owner=about.st_uid,
+                is_link=not stat.S_ISDIR(about.st_mode),
+                user_id=user,
+            )
+            self._socket.settimeout(_CONNECT_SECONDS)
+            self._socket.connect(str(self._path))
+            check_peer(sys.platform, self._socket.getsockopt, user)
+            self._socket.settimeout(self._seconds)
+        except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
+            if daemon_process(self._home) is not None:
+                raise Starting() from error
+            raise NotRunning(self._start_hint) from error
+        except UnsafeSocket as error:
+            raise Error(
+                "unsafe-socket", f"the control socket is not safe: {error}", "correct that, and try again"
+            ) from error
+        except PermissionError as error:
+            raise Error(
+                "unsafe-socket", f"you may not open {self._path}", "name your own home with --home"
+            ) from error
+
+    def exchange(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
+        head = request_head(method, target, {**headers, "Content-Length": str(len(body))})
+        # The daemon may refuse a request before it has read all of it. Its reply says why.
+        with suppress(BrokenPipeError, ConnectionResetError):
+            self._socket.sendall(head + body)
+        return Reply(self._incoming)
+
+    def close(self) -> None:
+        self._incoming.close()
+        self._socket.close()
+
+    def give_up(self) -> None:
+        """End the wait for a reply. Any thread may call this."""
+        with suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)
+
+
+def _read(response: Reply) -> bytes:
+    if response.length is None or response.length > _REPLY_BYTES:
+        raise Error("bad-answer", f"pknd sent an answer larger than {_REPLY_BYTES} bytes")
+    return response.body.read()
+
+
+def _parsed(data: bytes) -> JsonObject:
+    try:
+        value = json.loads(data)
+    except ValueError as error:
+        raise Error(
+            "bad-answer",
+            "pknd sent an answer that is not JSON",
+            "check that pkn and pknd have the same version",
+        ) from error
+    if not isinstance(value, dict):
+        raise Error("bad-answer", "pknd sent an answer that is not a JSON object")
+    return value
+
+
+def _refused(response: Reply) -> Error:
+    try:
+        return error_of(_parsed(_read(response)).get("error"))
+    except Error:
+        return Error("bad-answer", f"pknd answered with HTTP status {response.status}")
+
+
+def error_of(error: object) -> Error:
+    """Turn the daemon's error body into an exception."""
+    if not isinstance(error, dict):
+        return Error("bad-answer", "pknd reported an error in an unknown form")
+    candidates = [
+        Suggestion(str(entry.get("ref", "")), str(entry.get("label", "")))
+        for entry in error.get("candidates") or ()
+        if isinstance(entry, dict)
+    ]
+    code = str(error.get("code", "unknown"))
+    return Error(
+        code,
+        str(error.get("message", "pknd reported an error")),
+        str(error.get("hint") or ""),
+        candidates=candidates,
+    )
+
+
+def _too_slow(seconds: float | None) -> Error:
+    # A stream without a limit still has one for connecting.
+    seconds = _CONNECT_SECONDS if seconds is None else seconds
+    return Error("timed-out", f"pknd did not answer within {seconds:.0f} s", "pkn log may say why")
