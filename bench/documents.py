@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().parents[1] / "collections")
-"""Where public collections lie (docs/collections.md)."""
+"""Where public collections lie (docs/performance.md)."""
 COLLECTIONS = ("cran", "cacm")
-ABSENT = "not measured: no collection (docs/collections.md)"
+ABSENT = "not measured: no collection (docs/performance.md)"
 _MADE, _WORDS_A_TEXT, _VOCABULARY = 1400, 95, 9000
 _PIECE_WORDS = 40
 

@@ -82,7 +82,7 @@ def _lacks(what: str) -> str | None:
         from bench.documents import folder_of, is_there
 
         name = what.removeprefix("collection:")
-        return None if is_there(name) else f"{folder_of(name)} is absent (docs/collections.md)"
+        return None if is_there(name) else f"{folder_of(name)} is absent (docs/performance.md)"
     raise ValueError(f"a test needs {what!r}, which tests/conftest.py does not know")
 
 

@@ -11,6 +11,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = [ROOT / name for name in ("protocol/pkn_protocol", "pknd/pknd", "cli/pkn_cli", "cli/pkn_client")]
 FILES = {"", ".py", ".md", ".cddl", ".mjs", ".txt"}
 """Endings of names in the repository; those of a home, as `keys/author.key`, have others."""
+EXAMPLES = {"NAME.earlier-1.md", "plan-LAPTOP.md", "text/plain"}
+"""Users' files and media types that look like names in the repository."""
 PAGES = sorted(
     str(page.relative_to(ROOT))
     for pattern in ("*.md", "docs/**/*.md", "tests/vectors/*.md")
@@ -26,7 +28,7 @@ def is_file_name(name: str) -> bool:
     """Whether it names something in the repository, and not in a home or an address."""
     first, slash, _ = name.partition("/")
     suffix = Path(name).suffix
-    if suffix not in FILES or first == ".git":
+    if suffix not in FILES or first == ".git" or name in EXAMPLES:
         return False
     return bool(suffix) or bool(slash and first and any((at / first).is_dir() for at in (ROOT, *PACKAGES)))
 
@@ -40,3 +42,17 @@ def test_links_and_names_of_files_lead_somewhere(page: str) -> None:
     missing = [link for link in links if not (folder / link).exists()]
     missing += [name for name in names if not any((at / name).exists() for at in places)]
     assert missing == []
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_links_to_sections_lead_to_a_heading(page: str) -> None:
+    text = re.sub(r"`[^`\n]*`", "", text_of(page))
+    for link, anchor in re.findall(r"\]\(([^)#:\s]*)#([^)]+)\)", text):
+        target = text_of(str(Path(page).parent / link) if link else page)
+        headings = re.findall(r"^#+ (.*)", target.lower(), re.MULTILINE)
+        assert anchor in {re.sub(r"[^\w -]", "", one).replace(" ", "-") for one in headings}, link
+
+
+def test_the_readme_lists_every_page_of_the_manual() -> None:
+    readme = text_of("README.md")
+    assert [page.name for page in ROOT.glob("docs/*.md") if f"(docs/{page.name})" not in readme] == []
