@@ -1,4 +1,4 @@
-"""Which sketches can be the one of a text: a function of the record (SPEC, Search, Sketches that lie)."""
+"""Rules for which sketches count in search (SPEC, Search, Sketches that lie)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _DEFAULT_LANG = "en"
 
 
 def is_text(payload: Payload) -> bool:
-    """Whether a payload is a text to be read, as its media type says."""
+    """Tell whether the media type marks a payload as text."""
     return payload.type.startswith(_TEXT_TYPES)
 
 
@@ -28,23 +28,23 @@ def document_of(record: Record) -> FileFormat | None:
 
 
 def analysed_as(item: Item) -> str:
-    """The language in which the words of an item are read."""
+    """Return the language in which an item is analysed."""
     return _stemmed_as(item.lang or _DEFAULT_LANG)
 
 
 @lru_cache(maxsize=256)
 def _stemmed_as(tag: str) -> str:
-    # Languages without a stemmer are all analysed alike; foreign names of languages make no caches.
+    # All languages without a stemmer share one name, so a peer's tags cannot fill the caches.
     lang = primary(tag)
     return lang if lang in STEMMERS else ""
 
 
 def counted_sketch(item: Item) -> bytes | None:
-    """An item's sketch, if it counts until its text shows otherwise; it may still be no sketch at all.
+    """Return the sketch that counts until the item's text refutes it. It may not decode.
 
-    No text could ever show it where there is none to fetch: without a payload, or with an empty one, the text
-    is title and address, and the sketch is made anew of these; a payload that is neither text nor document
-    has none. The sketch of a document is never compared, since programs find different words.
+    An item with no payload, or an empty one, has no text to fetch. Its sketch is checked now, against title
+    and address. Only texts and documents have sketches. A document's sketch is never checked, since programs
+    extract different words.
     """
     sketch, payload = item.sketch, item.payload
     if sketch is None or (payload is not None and not (is_text(payload) or payload.type in DOCUMENT_BY_TYPE)):

@@ -21,8 +21,10 @@ def has_page(record: Record) -> bool:
 
 
 def page_words(record: Record) -> Sketch | None:
-    """Decode the words that a record claims for its page. No text can refute them, so the caller counts them
-    only for authors within the horizon."""
+    """Decode the words that a record claims for its page.
+
+    No text can refute them, so count them only for authors within the horizon.
+    """
     item = record.body
     if not isinstance(item, Item) or not has_page(record):
         return None

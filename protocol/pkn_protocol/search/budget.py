@@ -1,4 +1,4 @@
-"""What a query may cost everybody together, and the queries that were passed on (SPEC, Search)."""
+"""The network budget of a query, and detection of repeated queries (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -7,37 +7,37 @@ from pkn_protocol.values import value_class
 MOST_NODES = 32
 MOST_BYTES = 64 * 1024
 MOST_HOPS = 2
-"""The whole budget of a query, whoever forwards it."""
+"""The total budget of a query, including forwarding."""
 _MOST_SEEN = 4096
 
 
 @value_class
 class Budget:
-    """What a query may still cost: nodes that answer, bytes of answers, hops to go."""
+    """The remaining budget of a query in nodes, bytes of answers and hops."""
 
     nodes: int = MOST_NODES
     bytes: int = MOST_BYTES
     hops: int = MOST_HOPS
 
     def divided(self, parts: int) -> Budget:
-        """What each of `parts` peers may spend: one node is the peer itself, one hop the way to it."""
+        """Return the share of each of `parts` peers, less one node and one hop for the peer itself."""
         each = max(1, parts)
         return Budget(max(0, self.nodes // each - 1), self.bytes // each, max(0, self.hops - 1))
 
     def capped(self) -> Budget:
-        """No more than a whole query may cost, whatever a peer's message says."""
+        """Limit a budget from a peer's message to that of a whole query."""
         return Budget(min(self.nodes, MOST_NODES), min(self.bytes, MOST_BYTES), min(self.hops, MOST_HOPS))
 
 
 class SeenQueries:
-    """The ids of queries that were answered lately; a query that comes round again is not answered twice."""
+    """Ids of recent queries, kept so that none is answered twice."""
 
     def __init__(self, most: int = _MOST_SEEN) -> None:
         self._most = most
         self._seen: dict[bytes, None] = {}
 
     def is_new(self, query_id: bytes) -> bool:
-        """Whether the id was not seen before; remembers it."""
+        """Remember an id, and tell whether it is new."""
         if query_id in self._seen:
             return False
         self._seen[query_id] = None

@@ -1,4 +1,4 @@
-"""The words by which comments and answers are found (SPEC, Search)."""
+"""Search terms of comments and answers (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -18,28 +18,26 @@ class CommentTerms:
 
 
 def comment_terms(text: str, item: Item | None) -> CommentTerms:
-    """What a comment is found by. It is read in the language of its item, as that is what a query is read
-    in too."""
+    """Return a comment's terms. Like queries, comments are analysed in the item's language."""
     analysed, whole = both_stems(text, language_of_comments(item))
     return CommentTerms(frozenset(whole), length_of_code(length_code(max(len(analysed), 1))))
 
 
 def language_of_comments(item: Item | None) -> str:
-    """The language in which comments on an item are read."""
+    """Return the language for analysing an item's comments."""
     return "" if item is None else analysed_as(item)
 
 
 LEAST_SHARE = 0.1
-"""Less have people whose voucher vouches for dozens."""
+"""People whose voucher vouches for dozens fall below this."""
 MOST_BROUGHT_UP = 3
-"""Items that comments by people behind one trusted person may bring up in a result."""
+"""Most items in a result that come from comments by people behind one trusted person."""
 
 
 def may_bring_up(share: float, items: int) -> bool:
-    """Whether a comment brings up an item that the query does not find itself.
+    """Tell whether a comment may add an item that does not match by itself.
 
-    `share` is what the words of its author count (`rank.comment_share`); `items`: how many items people
-    behind the same trusted person would bring up. A crowd that writes every word below everything brings up
-    nothing.
+    `share` is its author's `rank.comment_share`. `items` counts the items that people behind the same trusted
+    person would add. So a crowd that spams every item adds none.
     """
     return share >= LEAST_SHARE and items <= MOST_BROUGHT_UP

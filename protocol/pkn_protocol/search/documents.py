@@ -1,6 +1,6 @@
-"""What a record is found by, and its text score: a pure function of the signed record (SPEC, Search).
+"""Search terms and text score, computed from the signed record alone (SPEC, Search).
 
-An asker scores every answer by this and never by what the answerer claims.
+The asker scores every answer itself and ignores scores that peers claim.
 """
 
 from __future__ import annotations
@@ -33,8 +33,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Terms:
-    """The stems of a document with their frequency classes (0 to 3), its length in stems, and the stems that
-    it is called by (`pkn_protocol.search.names`)."""
+    """A document's stems with their frequency classes (0 to 3), its length in stems, and its `names_of`."""
 
     classes: dict[int, int]
     length: int
@@ -42,13 +41,11 @@ class Terms:
 
 
 def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = None) -> Terms:
-    """What a record is found by: its sketch, its tags, and title and file name where there is no sketch.
+    """Return a record's terms from sketch and tags. Title and file name stand in for a missing sketch.
 
-    `text` has all stems of the text, where that is here, and takes the place of the sketch. `page` has the
-    stems of a bookmark's page, where they count.
-
-    A sketch that cannot be decoded, or cannot be that of a text (`counted_sketch`), counts as none. A tag's
-    stem counts once, in class 0, unless the text has it.
+    `text` has all stems of a stored text and replaces the sketch. `page` has the stems of a bookmark's page,
+    if they count. A sketch that does not decode, or fails `counted_sketch`, counts as missing. A tag's stem
+    gets class 0 unless the text has it.
     """
     terms = plain_terms(record, text)
     item = record.body
@@ -65,7 +62,7 @@ def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = N
 
 
 def plain_terms(record: Record, text: Sketch | None = None) -> Terms:
-    """The same without names, and without the forms of words that analysis 1 does not know."""
+    """Return the terms without names and without word forms unknown to analysis 1."""
     item = record.body
     if not isinstance(item, Item):
         return Terms({}, 0)
@@ -84,23 +81,23 @@ def plain_terms(record: Record, text: Sketch | None = None) -> Terms:
         if item.name is not None:
             extra += analyse(item.name, lang)
     if not is_whole:
-        # With all of the text tags are told apart too: see `names_of`.
+        # For a whole text, `names_of` adds the tags.
         for stem in extra:
             classes.setdefault(stem, 0)
     return Terms(classes, length_of(length, extra))
 
 
 def text_stems(item: Item, content: str) -> IndexedText:
-    """All stems of an item's text for the local index: a sketch of any size, of more forms of the words.
+    """Return all stems of an item for the local index, with more word forms than a sketch has.
 
-    `content` is what a reader sees of the payload.
+    `content` is the visible text of the payload.
     """
     stems = read_stems(item_text(item.title, content, item.url), analysed_as(item))
     return stems_for_index(stems, listed_words(content))
 
 
 def tag_stems(item: Item) -> list[int]:
-    """The stems of an item's tags, with repetitions."""
+    """Return the stems of an item's tags, with repetitions."""
     if not item.tags:
         return []
     lang = analysed_as(item)
@@ -108,19 +105,19 @@ def tag_stems(item: Item) -> list[int]:
 
 
 def length_of(length: int, extra: Sequence[int]) -> int:
-    """The length of a document in stems, by that of its sketch (0: it has none) and the stems beside it."""
-    # A length that a code stands for, so that an index can keep the code.
+    """Return a document's length in stems, from its sketch's length (0 if none) and its extra stems."""
+    # Round to a length that has a code, since the index stores the code.
     return length_of_code(length_code(max(length, len(extra), 1)))
 
 
 def without_sketch(record: Record) -> Record:
-    """The record as it is found when its author's sketches are not believed: by title, name and tags."""
+    """Strip the sketch of a distrusted author's record, leaving title, name and tags for search."""
     item = record.body
     return replace(record, body=replace(item, sketch=None)) if isinstance(item, Item) else record
 
 
 def best_class(term: Term, classes: Mapping[int, int]) -> int | None:
-    """The highest frequency class that one of a term's stems has; None where none occurs."""
+    """Return the highest frequency class of a term's stems, or None if none occurs."""
     return max((classes[stem] for stem in term.stems if stem in classes), default=None)
 
 
@@ -131,10 +128,10 @@ def text_score(
     text: Sketch | None = None,
     page: Sketch | None = None,
 ) -> float | None:
-    """The score of a record; None where it does not match. `text`, `page`: see `terms_of`.
+    """Return a record's score, or None if it does not match. See `terms_of` for `text` and `page`.
 
-    It has to have a term of the query, no excluded one, and all words of phrases (but stop words of its
-    language). Whether these words follow one another only the text can say.
+    A match has a query term, no excluded term, and all words of the phrases except stop words. Checking their
+    order needs the text.
     """
     terms = terms_of(record, text, page)
     lang = getattr(record.body, "lang", None) or ""
@@ -145,27 +142,27 @@ def text_score(
 
 
 def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
-    """What an item's name adds to its text score."""
+    """Return the bonus for matches in an item's name."""
     if query.stems.isdisjoint(names):
         return 0.0
     weights, places = statistics.weights(), naming_terms(query.terms)
     terms = [query.terms[place] for place in places]
     found = [best_name(term.stems, names) for term in terms]
-    # A run of a script without spaces is several terms with one word, and two of its characters say little.
+    # A word in a script without spaces has several terms. All must match, as one bigram says little.
     missing = {term.word for term, name in zip(terms, found, strict=True) if name is None}
     found = [None if term.word in missing else name for term, name in zip(terms, found, strict=True)]
     return name_score(found, [weights[place] for place in places], len({term.stems for term in terms}))
 
 
 def text_vector(item: Item, content: str) -> TermVector:
-    """The term vector of `text_stems` alone."""
+    """Return only the term vector of `text_stems`."""
     return term_vector(read_stems(item_text(item.title, content, item.url), analysed_as(item)))
 
 
 def full_text_score(item: Item, vector: TermVector, query: Query, statistics: Statistics) -> float:
-    """The same score from the whole text instead of its sketch: words are counted, not classed.
+    """Score a whole text by exact word counts. Return 0 if no query word occurs.
 
-    The length is that of a sketch, so that both scores can be compared. 0 where no word of the query occurs.
+    The length is rounded as in a sketch, so that the result compares with `text_score`.
     """
     counts, names = vector.counts(query.stems), names_of(item)
     for stem in query.stems.intersection(names):
@@ -176,7 +173,7 @@ def full_text_score(item: Item, vector: TermVector, query: Query, statistics: St
 
 
 def has_words(query: Query, terms: Terms, lang: str) -> bool:
-    """Whether a document of these terms, in this language, matches by its words alone: see `text_score`."""
+    """Tell whether a document matches by its words alone, as `text_score` defines it."""
     return (
         any(best_class(term, terms.classes) is not None for term in query.terms)
         and all(best_class(term, terms.classes) is None for term in query.excluded)

@@ -1,4 +1,4 @@
-"""Who knows about something: people by what they have published on it (SPEC, Search, Who knows what)."""
+"""Ranking of people by their items on a subject (SPEC, Search, Who knows what)."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
 FADING = 0.7
-"""What each further item of a person counts of the one before: knowledge shows in several, and many weak
-matches do not outweigh a few good ones (a person's sum is at most 3.3 times their best)."""
+"""Weight of each further item of a person, relative to the one before. The sum is at most 3.3 times the best
+item, so many weak matches cannot outweigh a few good ones."""
 
 
 ASKED = 10
-"""So many of those who know most about a question see it in their news."""
+"""Number of top experts who see a question in their news."""
 LEAST_SHARE = 0.25
-"""Of what the best of them knows: one word in passing is not knowledge beside a book."""
+"""Least score relative to the best expert, so that a passing mention does not count."""
 
 
 @value_class
 class RankedExpert:
-    """A person, how much they seem to know, and the items that say so, best first."""
+    """A person with their score and their matching items, best first."""
 
     author: AuthorId
     score: float
@@ -29,7 +29,7 @@ class RankedExpert:
 
 
 def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
-    """People by what they published; `hits` are (author, item, final rank) by falling rank."""
+    """Rank people by their items. `hits` are (author, item, final rank), best first."""
     found: dict[AuthorId, list[tuple[Cid, float]]] = defaultdict(list)
     for author, item, score in hits:
         found[author].append((item, score))
@@ -45,9 +45,6 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
 
 
 def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) -> bool:
-    """Whether a question is for its reader; `ranked` are all who published on it, best first.
-
-    The asker is no expert on what they ask.
-    """
+    """Tell whether the reader is a top expert, not counting the asker. `ranked` is best first."""
     others = [one for one in ranked if one.author != asker][:ASKED]
     return any(one.author == reader and one.score >= LEAST_SHARE * others[0].score for one in others)

@@ -1,7 +1,7 @@
-"""Asking others: whom, in which order, how many at once, and when enough is known (SPEC, Search).
+"""Query fan-out: choose the peers to ask, and decide when to stop (SPEC, Search).
 
-A machine without I/O: its owner tells what happened and when, and carries out the effects. `start` is to be
-called when the peers can be asked, since patience with them begins then.
+The state machine has no I/O. The caller reports events with their times and carries out the effects. Call
+`start` only once the peers can be asked, since it starts their timeouts.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from pkn_protocol.search.patience import AskedPeer, Patience, PeerCandidate, Sta
 from pkn_protocol.values import value_class
 
 AT_ONCE = 8
-"""Peers that are asked in parallel; one that is overdue makes room for another."""
+"""Peers asked in parallel. An overdue peer frees its slot."""
 FORWARDED_MS = 250.0
-"""How long a peer that has answered in part may take to bring the answers of others."""
+"""Time that a peer gets after a partial answer to bring forwarded answers."""
 MOST_PARTS = 2
-"""An answer's parts: what its sender has, and what it heard from others."""
+"""An answer has the sender's own results, then forwarded ones."""
 _SETTLED_ANSWERS = 2
-"""So many answers in a row that change nothing, and those that are overdue are not waited for."""
+"""After this many answers in a row without a change, stop waiting for overdue peers."""
 _MOST_SETTLED = 4
-"""Where answers keep changing the top, so many in a row must not before nobody more is asked."""
+"""Upper limit of the unchanged answers in a row that are needed to stop asking."""
 _LEFT_OVER = 1
-"""Nodes beyond itself for each peer, of what others have left over; more would bring little more."""
+"""Extra nodes that a peer may get from unspent budget. More would gain little."""
 
 
 @value_class
@@ -37,12 +37,12 @@ class AskPeer:
 
 @value_class
 class TopChanged:
-    """Something new stands among the first; worth showing."""
+    """The top results changed and are worth showing."""
 
 
 @value_class
 class Finished:
-    """`complete`: everybody who was asked and might have known something new has answered."""
+    """The query ended. It is `complete` if every asked peer that might add something answered."""
 
     complete: bool
 
@@ -52,13 +52,17 @@ Effect: TypeAlias = AskPeer | TopChanged | Finished
 
 @dataclass(slots=True)
 class FanOut:
-    """One query. Times are in milliseconds of any clock that only goes forward.
+    """The fan-out of one query. Times are milliseconds of a monotonic clock.
 
-    Best peers first, AT_ONCE at a time. It is finished when everybody has answered; or when two answers in a
-    row changed nothing (or none did and all summaries of the others are here) and all others are overdue; or
-    when the overdue ones have had twice their patience; with nothing found, not before the first answer or
-    NOBODY_YET_MS; and for those who can confirm phrases, not before CONFIRMING_MS. Scores are the owner's,
-    computed from signed records.
+    It asks the best peers first, AT_ONCE at a time. The caller computes scores from signed records. The query
+    ends when:
+    - all peers have answered;
+    - the rest are overdue, and two answers in a row changed nothing;
+    - the rest are overdue, no answer changed anything, and their summaries are all stored; or
+    - the overdue peers have had twice their timeout.
+
+    Without results it waits up to NOBODY_YET_MS for a first answer. Peers that can confirm phrases get
+    CONFIRMING_MS.
     """
 
     limit: int
@@ -73,10 +77,10 @@ class FanOut:
     _changes: int = 0
     _parts: int = 1
     _nodes: int = 0
-    """Of the budget so many are left."""
+    """Nodes left in the budget."""
 
     def start(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
-        """Begin with the local scores that were given, and the peers there are."""
+        """Start asking the candidates, with the local scores as a base."""
         if self.budget.hops > 0 and self.budget.nodes > 0:
             self._waiting = sorted(candidates, key=_order)
         self._parts = max(1, min(len(self._waiting), self.budget.nodes))
@@ -87,8 +91,7 @@ class FanOut:
     def answered(
         self, device: DeviceId, scores: Mapping[Cid, float], now: float, *, more: bool = False
     ) -> list[Effect]:
-        """A peer has answered; `scores` were computed here from what it sent. `more`: it has forwarded the
-        query, and others' answers may follow, in one more part."""
+        """Take a peer's answer, scored locally. With `more`, one part of forwarded answers may follow."""
         asked = self._asked.get(device)
         if asked is None or asked.state is not State.WAITED_FOR or self.finished:
             return []
@@ -108,18 +111,20 @@ class FanOut:
         if changed:
             self._unchanged = 0
         elif asked.parts == 1:
-            # Once for each peer, in however many parts it says nothing new: none can end a query for others.
+            # Count each peer once, so that one peer cannot end the query with several parts.
             self._unchanged += 1
         effects: list[Effect] = [TopChanged()] if changed else []
         return effects + self._go_on(now)
 
     def confirm(self, unconfirmed: Collection[AuthorId]) -> None:
-        """Of the first only texts of these authors are still to be confirmed: nobody else is waited for on
-        that account any more. To be told before the answer that brought it."""
+        """Wait for phrase confirmations only from these authors.
+
+        Call this before reporting the answer that confirmed the others.
+        """
         self._patience.unconfirmed = unconfirmed
 
     def failed(self, device: DeviceId, now: float) -> list[Effect]:
-        """A peer cannot answer: it left, or refused. Another may be asked in its place."""
+        """Note that a peer left or refused. Another may take its slot."""
         asked = self._asked.get(device)
         if asked is None or asked.state is not State.WAITED_FOR or self.finished:
             return []
@@ -127,18 +132,18 @@ class FanOut:
         return self._go_on(now)
 
     def tick(self, now: float) -> list[Effect]:
-        """Time has passed."""
+        """Handle timeouts."""
         return [] if self.finished else self._go_on(now)
 
     def stop(self) -> list[Effect]:
-        """The deadline passed, or the asker has seen enough."""
+        """End the query, at its deadline or at the asker's wish."""
         if self.finished:
             return []
         self.finished = True
         return [Finished(complete=False)]
 
     def wake_at(self, now: float) -> float | None:
-        """When `tick` should be called if nothing happens before; None when nobody is waited for."""
+        """Return the time of the next `tick`, or None if no answer is pending."""
         waited_for = self._waited_for()
         if self.finished or not waited_for:
             return None
@@ -148,28 +153,30 @@ class FanOut:
         return min((time for time in times if time > now), default=now)
 
     def top(self) -> list[Cid]:
-        """The ids of the best documents so far, at most `limit`."""
+        """Return the ids of the best `limit` documents so far."""
         ordered = sorted(self.scores.items(), key=lambda entry: (-entry[1], entry[0]))
         return [cid for cid, score in ordered[: self.limit] if score > 0]
 
     @property
     def asked(self) -> int:
-        """How many peers were asked."""
+        """Number of peers asked."""
         return len(self._asked)
 
     @property
     def answers(self) -> int:
-        """How many peers have answered."""
+        """Number of peers that answered."""
         return self._patience.answers
 
     @property
     def slow(self) -> Mapping[DeviceId, bool]:
-        """Of those who answered and could confirm phrases, whether they held the query for that: longer than
-        SLOW_TO_CONFIRM_MS, or for nothing."""
+        """For each answering peer that could confirm phrases, whether it delayed the query.
+
+        It did if it was late and either took over SLOW_TO_CONFIRM_MS or left its texts unconfirmed.
+        """
         return self._patience.slow
 
     def silent(self) -> list[DeviceId]:
-        """Those who were asked and have neither answered nor failed: to be told that it is over."""
+        """Return the peers whose answers are pending, so that the caller can cancel their queries."""
         return [asked.candidate.device for asked in self._waited_for()]
 
     def _waited_for(self) -> list[AskedPeer]:
@@ -179,7 +186,7 @@ class FanOut:
         effects = self._ask_more(now)
         waited_for = self._waited_for()
         all_late = all(now >= self._patience.due(asked) for asked in waited_for)
-        # While not all are late there is either an empty place for each candidate, or no budget for one.
+        # Unless all are late, each candidate either finds a free slot or has no budget.
         if (all_late and self._is_settled(waited_for)) or now >= self._patience.give_up_at(waited_for):
             self.finished = True
             effects.append(Finished(complete=self._is_complete()))
@@ -187,7 +194,7 @@ class FanOut:
 
     def _ask_more(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
-        # Who is waited for to confirm alone keeps no place.
+        # A peer that is awaited only for a confirmation takes no slot.
         on_time = sum(now < self._patience.overdue_at(asked) for asked in self._waited_for())
         failed = sum(asked.state is State.FAILED for asked in self._asked.values())
         if self._unchanged >= _SETTLED_ANSWERS:
@@ -204,9 +211,11 @@ class FanOut:
         return effects
 
     def _budget_of_next(self) -> Budget:
-        """What the next peer may spend. Where more are there than are asked at once, and the top is full,
-        nobody is to pass the query on before an answer has shown that something is missing here; of what
-        these have not spent, each who comes after may ask one."""
+        """Return the next peer's budget.
+
+        With a full top and more than AT_ONCE peers, none may forward until an answer changes the top. Each
+        later peer may then ask one node from the unspent budget.
+        """
         whole = self.budget.divided(self._parts)
         enough = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
         if enough:
@@ -216,22 +225,21 @@ class FanOut:
         return replace(whole, nodes=max(whole.nodes, min(_LEFT_OVER, share)))
 
     def _may_be_worth_it(self, candidate: PeerCandidate, now: float) -> bool:
-        """Whether somebody may still change the top, now that answers no longer do, or confirm it."""
+        """Tell whether a peer may still change or confirm a top that has settled."""
         if now < self._patience.confirming_until and self._patience.may_confirm(candidate):
             return True
         if candidate.distance is None:
-            # Strangers answer with their own things alone, whatever others have said.
+            # Strangers answer only with their own items, so other answers predict nothing.
             return candidate.unknown
-        # People around hold much the same. The oftener answers have brought something, the more is missing
-        # here; and while the top is not full, whatever is missing would stand in it.
+        # Near peers hold much the same records. Each answer that changed the top suggests that more is
+        # missing. While the top is not full, any missing match would enter it.
         enough = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MOST_SETTLED)
         return candidate.unknown and not (enough and len(self.scores) >= self.limit)
 
     def _is_settled(self, waited_for: list[AskedPeer]) -> bool:
-        """Whether those who are overdue may be left out."""
+        """Tell whether the query may end without overdue peers."""
         if not self.scores and not self.answers:
-            # With nothing to show, whoever is here may know somebody who has it: a first answer is worth
-            # more than the time, but for those who were silent the last time.
+            # Without results a first answer is worth the wait, except from peers that were silent last time.
             return all(asked.candidate.silences for asked in waited_for)
         return self._unchanged >= _SETTLED_ANSWERS or not any(map(self._may_surprise, waited_for))
 

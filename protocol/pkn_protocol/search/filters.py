@@ -12,12 +12,12 @@ _QUOTED = re.compile(r'"[^"]*"')
 
 
 class BadFilter(BadQuery):
-    """A filter that says two things at once."""
+    """A filter with conflicting values."""
 
 
 @value_class
 class TypedFilters:
-    """What was typed, not yet looked up: a person's reference, a kind's name, a date or a time back."""
+    """Filters as typed, before people, kinds and times are resolved."""
 
     tags: tuple[str, ...] = ()
     author: str | None = None
@@ -26,10 +26,9 @@ class TypedFilters:
 
 
 def split_filters(text: str) -> tuple[str, TypedFilters]:
-    """A query without its filters, and the filters; what stands in double quotes is no filter.
+    """Split a query into its words and its filters. Text in double quotes is no filter.
 
-    Raises:
-        BadFilter: two authors, kinds or times, of which an item has only one.
+    Raises BadFilter for two different authors, kinds or times.
     """
     quoted = [match.span() for match in _QUOTED.finditer(text)]
     found: dict[str, list[str]] = {"tag": [], "author": [], "kind": [], "since": []}

@@ -1,6 +1,6 @@
-"""What an item is called: the stems of its title and tags, and what they count (SPEC, Search, Names).
+"""Scoring of an item's name, which is its title and tags (SPEC, Search, Names).
 
-Whoever types two or three words mostly looks for a text that they remember by its name.
+A query of two or three words mostly seeks a text by its remembered name.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from pkn_protocol.search.query import Term, stop_languages
 from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
 
 MOST_WORDS = 6
-"""In longer questions names count nothing. Whoever types a whole title finds it by its text, and each word
-costs another look into the index."""
+"""Longer queries ignore names. A whole title matches through the text, and each word costs an index
+lookup."""
 
 
 class Name(IntEnum):
-    """How much of an item's name a stem is."""
+    """The role of a stem in an item's name."""
 
     TAG = 0
     TITLE = 1
@@ -29,12 +29,12 @@ class Name(IntEnum):
 
 
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
-"""What each counts. A text that only mentions a word gets 2.2 for it at most."""
+"""Weight of each `Name`. A word in the text alone scores at most 2.2."""
 _SHORT_TITLES = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
 def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
-    """The stems that an item is called by, each with its `Name`. `title`: as in `IndexedText`."""
+    """Map the stems of an item's name to their `Name`. `title` is as in `IndexedText`."""
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
     if item.name and item.payload is not None and document_format(item.payload.type, item.name):
@@ -47,21 +47,20 @@ def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
 
 
 def naming_terms(terms: Sequence[Term]) -> list[int]:
-    """The places of the terms that an item may be called by: no stop words, unless there is nothing else."""
+    """Return the positions of terms that can match a name. Stop words count only if all terms are such."""
     telling = [place for place, term in enumerate(terms) if not stop_languages(term.word)]
     return telling or list(range(len(terms)))
 
 
 def best_name(stems: frozenset[int], names: Mapping[int, int]) -> int | None:
-    """The highest `Name` that one of a word's stems has; None where an item is not called by it."""
+    """Return the highest `Name` of a word's stems, or None if the name lacks the word."""
     return max((names[stem] for stem in stems if stem in names), default=None)
 
 
 def name_score(names: Sequence[int | None], weights: Sequence[float], words: int) -> float:
-    """What an item's name adds to its text score.
+    """Return the bonus for matches in an item's name.
 
-    `names` has for each term of a question its `Name`, `weights` what it weighs; `words` says how many
-    different terms they are.
+    `names` and `weights` have an entry for each query term. `words` counts the distinct terms.
     """
     whole = sum(weights)
     found = sum(weight for name, weight in zip(names, weights, strict=True) if name is not None)

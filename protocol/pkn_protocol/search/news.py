@@ -1,4 +1,4 @@
-"""What is news to somebody, and in how many lines it is told (SPEC, Search, News): pure decisions."""
+"""Rules for choosing news and grouping them into lines (SPEC, Search, News)."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
 BUNDLE_ABOVE = 5
-"""More of one kind by one person are told in one line: a first meeting brings a thousand items at once."""
+"""More news of one kind by one person share a line, since a first sync can bring a thousand items."""
 
 
 class Reason(StrEnum):
-    """Why something is news, the most personal first: in this order news are told."""
+    """The reasons for news in display order, the most personal first."""
 
-    VERSION = "version"  # somebody else's new version of what the reader wrote or took part in
-    COMMENT = "comment"  # somebody within the horizon said something about that
-    CUTTING = "cutting"  # … or made something of their own of it
-    QUESTION = "question"  # a question by somebody trusted, on a subject that the reader published on
-    MATCH = "match"  # it matches a saved question
-    PUBLISHED = "published"  # somebody trusted published or shared it
+    VERSION = "version"  # another person's version of an item that the reader took part in
+    COMMENT = "comment"  # a remark on such an item, from within the horizon
+    CUTTING = "cutting"  # a cutting of such an item, from within the horizon
+    QUESTION = "question"  # a trusted person's question on a subject that the reader published on
+    MATCH = "match"  # a match of a saved question
+    PUBLISHED = "published"  # published or shared by a trusted person
     FEED = "feed"  # an entry of a feed that the reader follows
 
 
@@ -32,13 +32,15 @@ _PLACE = {reason: place for place, reason in enumerate(Reason)}
 
 @value_class
 class Arrival:
-    """An item or a remark that came, as seen by its reader.
+    """A received item or remark, from the reader's view.
 
-    `near`: by somebody within the horizon; `later`: it is not the item's first version; `took_part`: the
-    reader wrote a version of the item, or something about it; `cutting`: it is derived from an item of which
-    that is true. `remark`: its kind, if it is no item. Of a rating or a share `took_part` says that the
-    reader wrote a version of the item. `told_before`: it changes a remark that the reader has seen. `feed`:
-    it is an entry of a feed that the reader has not seen yet.
+    - `near`: its author is within the horizon.
+    - `later`: it is not the item's first version.
+    - `took_part`: the reader wrote a version or a remark. For ratings and shares only versions count.
+    - `cutting`: it derives from an item that the reader took part in.
+    - `remark`: its kind, if it is no item.
+    - `told_before`: it changes a remark that the reader has seen.
+    - `feed`: it is an unseen feed entry.
     """
 
     own: bool
@@ -54,11 +56,11 @@ class Arrival:
 
 
 def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
-    """Why an arrival is news, saved questions apart; `may_know` is asked only where it decides."""
+    """Return why an arrival is news, apart from saved questions. Call `may_know` only if needed."""
     if arrival.own:
         return Reason.FEED if arrival.feed else None
     if arrival.remark:
-        # Anybody may write anything about an item: of strangers the reader is not told.
+        # Any stranger can write remarks, so theirs are never news.
         if arrival.told_before or not arrival.near:
             return None
         if arrival.took_part:
@@ -70,7 +72,7 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
         return Reason.CUTTING
     if not arrival.trusted:
         return None
-    # A question that was only edited has been told before.
+    # An edited question was already reported.
     if arrival.question and not arrival.later and may_know():
         return Reason.QUESTION
     return Reason.PUBLISHED
@@ -78,9 +80,11 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
 
 @value_class
 class NewsPiece:
-    """An item or a remark that is news. `seq` numbers news in the order of arrival, `time` is its own (ms);
-    `watches` are the saved questions that it matches. `remark` is the kind of a remark on `item`, `feed` the
-    number of the feed that it is an entry of."""
+    """An item or a remark that is news.
+
+    `seq` is the order of arrival, and `time` the record's time in ms. `watches` are the matching saved
+    questions. `remark` is the kind of a remark on `item`. `feed` is the number of an entry's feed.
+    """
 
     seq: int
     author: AuthorId
@@ -94,18 +98,17 @@ class NewsPiece:
 
 @value_class
 class Line:
-    """One line of news: a piece, or several of one kind, of which `newest` is shown."""
+    """One line of news, which shows the newest of `count` similar pieces."""
 
     newest: NewsPiece
     count: int
     first: int
-    """The least `seq` of them."""
+    """Their lowest `seq`."""
 
 
 @value_class
 class Told:
-    """`lines` in the order to be shown; `left` lines found no room. `upto`: whoever has seen these lines has
-    seen all news up to that `seq`."""
+    """News in display order. `left` lines did not fit. The lines cover every `seq` through `upto`."""
 
     lines: tuple[Line, ...]
     left: int
@@ -113,12 +116,11 @@ class Told:
 
 
 def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | None = BUNDLE_ABOVE) -> Told:
-    """News in at most `limit` lines: most personal first, then newest first.
+    """Arrange news in at most `limit` lines, most personal first, then newest first.
 
-    More than `bundle_above` pieces of one reason by one person (or for one saved question) are one line, and
-    so are all ratings of an item and all entries of a feed; None bundles nothing. Where there are still too
-    many lines, bundles are made of two pieces and more; and then the lines that came last wait for the next
-    time.
+    More than `bundle_above` pieces with one reason and one person or saved question share a line. So do all
+    ratings of an item and all entries of a feed. None disables bundling. If lines exceed the limit, even
+    pairs are bundled. The latest arrivals that still do not fit wait for the next call.
     """
     if not pieces:
         return Told((), 0, 0)
@@ -141,7 +143,7 @@ def _order(line: Line) -> tuple[int, bool, int, int]:
 def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
     groups: dict[tuple[object, ...], list[NewsPiece]] = defaultdict(list)
     for piece in pieces:
-        # What matches several questions is told with the first: their combinations may be many.
+        # Group by the first matching question, since there may be many combinations.
         about: object = piece.watches[:1] if piece.reason is Reason.MATCH else piece.author
         if piece.remark == "rating":
             about = piece.item

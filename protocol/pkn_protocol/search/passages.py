@@ -1,4 +1,4 @@
-"""The passage of a text that answers a query best, with the words to mark (SPEC, Search)."""
+"""Choice of the best passage of a text, with the words to mark (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from pkn_protocol.values import value_class
 
 PASSAGE_CHARS = 240
 READ_CHARS = 200_000
-"""Passages are looked for in this much of a text."""
+"""Only this much of a text is searched for passages."""
 _LEAD_CHARS = 60
-"""What stands before the first word that is marked, at most; less where a sentence begins."""
+"""Most characters before the first mark. A sentence start shortens the lead."""
 _SIDE_BY_SIDE = 2
-"""Marked words with at most so many characters between them count as a phrase."""
+"""Marked words at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
 _MOST_SOUGHT = 64
 """Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
 _REMEMBERED_CHARS = 32
-"""The words of tokens up to this length are remembered: the texts of one answer have the same ones."""
+"""Tokens up to this length are cached, since the texts of one answer share them."""
 _SPACE = re.compile(r"\s")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
@@ -34,7 +34,7 @@ _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 @value_class
 class Passage:
-    """`start`: where it begins in the text (code points); `marks`: (start, end) within the passage."""
+    """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt."""
 
     text: str
     start: int
@@ -42,16 +42,16 @@ class Passage:
 
 
 _Hit: TypeAlias = tuple[int, int, int]
-"""Start and end of a word in the text, and the number of the term that it is."""
+"""Start and end of a word in the text, and the number of its term."""
 
 
 def best_passage(
     text: str, lang: str, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
 ) -> Passage | None:
-    """The window of some 240 characters with the greatest weight of distinct terms; None without a match.
+    """Return the window with the greatest weight of distinct terms, or None without a match.
 
-    `weights` are those of the query's terms. Of equal windows the one with more of its terms side by side,
-    then the first. `matching` has all tokens of the text with a stem of the query, if they are known.
+    `weights` belong to the query's terms. Ties go to the window with more adjacent terms, then to the first.
+    `matching` has all tokens of the text with a query stem, if they are known.
     """
     text = text[:READ_CHARS]
     if matching is None:
@@ -94,7 +94,7 @@ def _words_in(token: str, lang: str, wanted: frozenset[int]) -> tuple[Word, ...]
 
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
-    """Find the places where some tokens stand between white space, in any order."""
+    """Yield the positions of tokens between white space, in any order."""
     if len(tokens) > _MOST_SOUGHT:
         yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
         return
@@ -108,9 +108,9 @@ def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]
 
 
 def _best_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
-    """The place of the word that begins the best window; one pass with two ends."""
+    """Return the position of the best window's first word, using a sliding window."""
     room = PASSAGE_CHARS - _LEAD_CHARS
-    # Pairs of different terms side by side, up to each word. Bigrams of one run overlap.
+    # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
     pairs = (
         one != other and start - end <= _SIDE_BY_SIDE for (_, end, one), (start, _, other) in pairwise(hits)
     )
@@ -132,7 +132,7 @@ def _best_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
 
 
 def _begin(text: str, first: int) -> int:
-    """Where the passage begins that shows the word at `first`: at a sentence, else at a word, before it."""
+    """Return a sentence or word boundary before `first`, as the start of the passage."""
     if len(text) <= PASSAGE_CHARS:
         return 0
     earliest = max(0, first - _LEAD_CHARS)
@@ -141,7 +141,7 @@ def _begin(text: str, first: int) -> int:
     ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest, first)]
     if ends:
         return ends[-1]
-    # Near the end of the text there is room to show more of what comes before.
+    # Near the end of the text there is room for a longer lead.
     earliest = min(earliest, len(text) - PASSAGE_CHARS)
     space = _SPACE.search(text, earliest, min(first, earliest + 20))
     return space.end() if space else earliest
@@ -157,7 +157,7 @@ def _word_end(text: str, begin: int, place: int) -> int:
 
 
 def _merged(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Marks that overlap, as bigrams do, become one."""
+    """Merge overlapping marks, such as bigrams."""
     begin, end = -1, -1
     for start, stop in marks:
         if start < end:
@@ -171,5 +171,5 @@ def _merged(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
 
 
 def _one_line(text: str) -> str:
-    # One character for one, so that the marks keep their places.
+    # Keep the length, so that the marks keep their positions.
     return _OTHER_SPACE.sub(" ", text)

@@ -1,4 +1,4 @@
-"""Whether words follow one another in a text (SPEC, Search)."""
+"""Phrase matching in texts (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from pkn_protocol.text.forms import TOLD_APART, without_points
 Phrases = Sequence[Sequence[str]]
 _NO_LETTERS = bytes(code for code in range(128) if not chr(code).isalpha())
 _NORMALISED_CHARS = 256
-"""A normal form sorts marks that follow one another, in quadratic time. So it is made in pieces."""
+"""Normalisation sorts consecutive combining marks in quadratic time, so it runs in pieces."""
 
 
 def has_phrases(text: str, phrases: Phrases) -> bool:
-    """Whether the normal words of each phrase follow one another in a text."""
+    """Tell whether a text has all the phrases, given as normal words."""
     return not phrases or _has(text, phrases, all_of_them=True)
 
 
 def has_any_phrase(text: str, phrases: Phrases) -> bool:
-    """Whether the normal words of one of the phrases follow one another in a text."""
+    """Tell whether a text has any of the phrases, given as normal words."""
     return bool(phrases) and _has(text, phrases, all_of_them=False)
 
 
 def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
-    # Most texts with the words of a phrase lack the phrase, which is seen without reading their words.
+    # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
     letters, enough = _latin_letters(text), all if all_of_them else any
     if not enough(_may_have(letters, phrase) for phrase in phrases):
         return False
@@ -52,7 +52,7 @@ def _latin_letters(text: str) -> bytes:
 
 
 def _may_have(letters: bytes, phrase: Sequence[str]) -> bool:
-    """Tell whether a text of these `_latin_letters` may have a phrase. A word that was cut lacks some."""
+    """Tell whether a text's `_latin_letters` allow a phrase. A truncated word always passes."""
     return _latin_letters("".join(phrase)) in letters or any(len(word) >= WORD_CHARS for word in phrase)
 
 
@@ -73,11 +73,11 @@ def _contains(joined: str, phrase: str) -> bool:
 
 
 def _parts_words(before: str, after: str) -> bool:
-    """Whether a word may end between two characters: at a space, and anywhere in scripts without spaces."""
+    """Tell whether a word may end between two characters. Scripts without spaces allow that anywhere."""
     return " " in (before, after) or _is_unspaced(before) or _is_unspaced(after)
 
 
 @lru_cache(maxsize=4096)
 def _is_unspaced(char: str) -> bool:
-    # Only words of such scripts are analysed as bigrams: three characters are two of them.
+    # Only such scripts are analysed as bigrams, and three characters give two bigrams.
     return len(analyse(char * 3, "")) == 2

@@ -1,4 +1,4 @@
-"""What was asked: words, phrases, exclusions, as typed and as terms (SPEC, Search)."""
+"""Parsing of queries into terms, phrases and exclusions (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ from pkn_protocol.values import value_class
 MOST_CHARS = 8192
 """A few pasted paragraphs."""
 MOST_TERMS = 1024
-"""Distinct terms of a question that are looked up here; later ones say little more about it."""
+"""Most distinct terms looked up locally. Further terms add little."""
 MOST_SENT_CHARS = 1000
 MOST_SENT_TERMS = 64
-"""Terms to score and to exclude together; each costs a look into the index of everybody who is asked."""
+"""Scored and excluded terms together. Each costs every asked peer an index lookup."""
 _MOST_SENT_WORD_BYTES = 256
 
 _LEAST_STOP_WORDS = 2
-"""A single one may be meant, or be a word of another language."""
+"""A single stop word may be intended, or belong to another language."""
 _PARTICLES = frozenset("がでとにのはへもやを")
 _HIRAGANA = ("\u3041", "\u309f")
 
 
 class BadQuery(ValueError):
-    """A query that cannot be asked; the text says what to do."""
+    """An invalid query. The message says what to do."""
 
     code = "bad-query"
 
@@ -42,14 +42,14 @@ class QueryTooLong(BadQuery):
 
 
 class TooManyTerms(BadQuery):
-    """More than MOST_TERMS words to leave out."""
+    """More than MOST_TERMS excluded words."""
 
 
 @value_class
 class Term:
-    """One word, as the set of stems that it has in the languages at hand; any of them matches.
+    """A word with its stems in all stored languages. Any stem matches.
 
-    `local` are those that only the own index has. They are never sent.
+    `local` stems exist only in the local index and are never sent.
     """
 
     word: str
@@ -59,10 +59,10 @@ class Term:
 
 @dataclass(frozen=True)
 class Query:
-    """What was asked; `text` is as typed.
+    """A parsed query, with its `text` as typed.
 
-    `terms` are scored (a phrase's words among them), `phrases` are lists of normal words that must follow one
-    another, `excluded` must not occur, nor `excluded_phrases` follow one another.
+    `terms` are scored and include the words of phrases. `phrases` are sequences of normal words that must
+    occur. `excluded` and `excluded_phrases` must not occur.
     """
 
     text: str
@@ -73,37 +73,36 @@ class Query:
 
     @cached_property
     def stems(self) -> frozenset[int]:
-        """The stems of all terms that are scored."""
+        """The stems of all scored terms."""
         return frozenset(stem for term in self.terms for stem in term.stems)
 
     @property
     def quoted(self) -> tuple[Term, ...]:
-        """The terms of phrases: on summaries a phrase is tested as its words."""
+        """The terms of phrases. Summaries can test only these, not their order."""
         wanted = {word for phrase in self.phrases for word in phrase}
         return tuple(term for term in self.terms if term.word in wanted and term.stems - term.local)
 
     def required_in(self, lang: str) -> tuple[Term, ...]:
-        """The quoted terms that the sketch of a matching item in this language has: not its stop words."""
+        """Return the quoted terms that a sketch in this language must have, which excludes stop words."""
         return tuple(term for term in self.quoted if primary(lang) not in stop_languages(term.word))
 
 
 @lru_cache(maxsize=64)
 def stop_languages(word: str) -> frozenset[str]:
-    """The languages (primary subtags) in which a normal word is left out of sketches."""
+    """Return the languages (primary subtags) whose sketches omit a normal word."""
     return frozenset(lang for lang, words in STOP_WORDS.items() if word in words)
 
 
 def parse_query(
     text: str, langs: Collection[str], beginning_with: Callable[[str], Collection[int]] | None = None
 ) -> Query:
-    """Read a query: words, "a phrase", -without, -"without this phrase", a word's beginning with *.
+    """Parse a query of words, "a phrase", -excluded, -"an excluded phrase" and prefix*.
 
-    A quote that is not closed is a character like any other, and so is a dash with nothing behind it. `langs`
-    are the languages of what is held. Words that say nothing in the query's own language are left out, unless
-    nothing else would remain. `beginning_with` gives the stems of the words that begin in some way.
+    An unclosed quote and a lone dash are ordinary characters. Stop words of the query's language are dropped
+    unless nothing would remain. `langs` are the languages of stored items. `beginning_with` returns the stems
+    for a prefix.
 
-    Raises:
-        EmptyQuery, QueryTooLong, TooManyTerms: all of them BadQuery.
+    Raises EmptyQuery, QueryTooLong or TooManyTerms, which are all BadQuery.
     """
     if len(text) > MOST_CHARS:
         raise QueryTooLong(
@@ -118,7 +117,7 @@ def parse_query(
         words = asked_words(part)
         if not words:
             continue
-        # A word's beginning is no part of a phrase, whose words are all typed whole.
+        # Phrases consist of whole words, not prefixes.
         quoted = quoted and not any(word.is_beginning for word in words)
         phrase = tuple(plain_words(part)) if quoted else ()
         if out and len(phrase) > 1:
@@ -140,7 +139,7 @@ def parse_query(
         raise TooManyTerms(f"more than {MOST_TERMS} words to leave out: use fewer")
     terms = _terms(telling, known, beginning_with)
     if len(terms) > MOST_SENT_TERMS:
-        # What a short question repeats is what it is about; a long one repeats itself.
+        # Repetition is emphasis in a short query, but noise in a long one.
         terms = _terms(list(dict.fromkeys(telling)), known, beginning_with)[:MOST_TERMS]
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
@@ -148,8 +147,10 @@ def parse_query(
 
 
 def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] | None:
-    """What peers are asked of a query, and the statistics of its terms: the most telling terms that fit into
-    the limits of SPEC, Search, without anything that only the own index knows. None where nothing is left."""
+    """Return the query and statistics to send to peers, or None if no term is left.
+
+    It keeps the most distinctive terms within the limits of SPEC, Search, and drops local stems.
+    """
     excluded = tuple(sent for term in query.excluded if (sent := _sent(term)) is not None)[:MOST_SENT_TERMS]
     phrases = [_sent_phrase(phrase) for phrase in query.phrases]
     excluded_phrases = [_sent_phrase(phrase) for phrase in query.excluded_phrases]
@@ -170,7 +171,7 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
         if len(query.text) <= MOST_SENT_CHARS
         else " ".join(dict.fromkeys(words))[:MOST_SENT_CHARS],
         tuple(terms.values()),
-        # A phrase of which words are not sent would let nothing through.
+        # A phrase with unsent words would match nothing.
         tuple(phrase for phrase in phrases if phrase and words.issuperset(phrase)),
         excluded,
         tuple(kept_out),
@@ -180,7 +181,7 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 
 
 def _sent(term: Term) -> Term | None:
-    """A term as peers know it; None where only the own index does."""
+    """Return a term without local stems, or None if it has no others."""
     stems = term.stems - term.local
     words = normal_words(_clipped(term.word)) if stems else ()
     return Term(words[0], stems) if words else None
@@ -191,12 +192,12 @@ def _sent_phrase(phrase: Sequence[str]) -> tuple[str, ...]:
 
 
 def _clipped(word: str) -> str:
-    # Only a run of a script without spaces is as long.
+    # Only scripts without spaces have words this long.
     return word.encode()[:_MOST_SENT_WORD_BYTES].decode(errors="ignore")
 
 
 def _parts(text: str) -> Iterator[tuple[str, bool, bool]]:
-    """(words, is quoted, is excluded) in order."""
+    """Yield (words, is quoted, is excluded) in order."""
     place = 0
     while place < len(text):
         if text[place].isspace():
@@ -217,8 +218,10 @@ def _parts(text: str) -> Iterator[tuple[str, bool, bool]]:
 
 
 def _joins_words(bigram: str) -> bool:
-    """Whether a pair of Japanese characters is a particle beside the end or the beginning of a word: it says
-    how words are joined, and is rare enough in texts to outweigh the words."""
+    """Tell whether a Japanese bigram is a particle beside the edge of a word.
+
+    Such pairs carry only grammar, yet are rare enough to outweigh the words.
+    """
     return len(bigram) == 2 and any(
         one in _PARTICLES and not _HIRAGANA[0] <= other <= _HIRAGANA[1]
         for one, other in ((bigram[0], bigram[1]), (bigram[1], bigram[0]))
@@ -232,9 +235,9 @@ def _terms(
     *,
     excluded: bool = False,
 ) -> tuple[Term, ...]:
-    """The terms of words in order; a word that was typed twice is two terms, and so counts twice."""
+    """Return the terms of words in order. A repeated word counts twice."""
     found: list[Term] = []
-    # Items in a language without a stemmer are found by the word as it is.
+    # Languages without a stemmer match the unchanged word.
     spoken = (*sorted(langs), "")
     for word in words:
         by_lang = [analyse(word.analysed, lang) for lang in spoken]
@@ -242,13 +245,13 @@ def _terms(
         others.update(map(stem_hash, word.names))
         if word.is_beginning and beginning_with is not None:
             others.update(beginning_with(word.word))
-        # A word of a script without spaces is as many terms as it has bigrams, others are one.
+        # In a script without spaces each bigram is a term. Other words are one term.
         places = range(max(map(len, by_lang)))
         telling = [place for place in places if not _joins_words(word.analysed[place : place + 2])]
         for place in telling if len(places) > 1 and telling else places:
             stems = frozenset(stems[place] for stems in by_lang if len(stems) > place)
             if excluded and word.exact:
-                # C# is left out, and not everything that a summary calls C.
+                # Excluding C# must not exclude every summary with C.
                 stems = frozenset()
             found.append(Term(word.word, stems | others, frozenset(others - stems)))
         if word.exact and not (excluded and places):

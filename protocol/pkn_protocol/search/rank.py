@@ -1,4 +1,4 @@
-"""The final rank: how well the text matches, times what the reader thinks of its source (SPEC, Search)."""
+"""The final rank, which is the text score times factors for its source (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -15,12 +15,14 @@ DAY_MS = 86_400_000
 
 @value_class
 class Weights:
-    """By distance (a stranger has None), and how much of a score age can take away at most.
+    """The factors of the rank.
 
-    `claim`: what a stranger's summary counts that claims a long text nobody here has seen; `in_vain`: what a
-    summary counts whose text its author turns out not to have. `crowd`: so many
-    people a voucher may lift to the full factor of their distance; of more, each gets a part of what lifts
-    them above strangers. `ratings`: what they may add to a score or take from it, at most.
+    - `distance`: by trust distance, with None for strangers.
+    - `claim`: for a stranger's summary of a long, unseen text.
+    - `in_vain`: for a summary whose author lacks the text.
+    - `crowd`: people whom one voucher can give their distance's full factor. More people share that lead.
+    - `ratings`: the largest share that ratings add or remove.
+    - `age_share`: the largest share that age removes.
     """
 
     distance: Mapping[int | None, float] = field(
@@ -34,17 +36,17 @@ class Weights:
     half_life_days: float = 365.0
 
     def most(self, *, rated: bool = True) -> float:
-        """The greatest factor that a text score can be multiplied by; `rated`: whether there are ratings."""
+        """Return the largest factor on a text score. `rated` says whether ratings exist."""
         return max(self.distance.values()) * (1.0 + self.ratings if rated else 1.0)
 
 
 MUCH_STEMS = 256
 """Distinct stems of some two pages of text."""
 COMMENT_SHARE = 0.5
-"""What a word of a comment counts for its item, at most, where one of the item's own text counts 1."""
+"""Largest weight of a word in a comment, relative to a word in the item's text."""
 DEFAULT_WEIGHTS = Weights()
 _NEITHER, _BEST = 3, 5
-"""Of the values of ratings, 1 to 5."""
+"""The neutral and the best rating."""
 _AGELESS = frozenset({"page", "file"})
 
 
@@ -64,11 +66,11 @@ class Rank:
         return self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
 
     def with_text(self, text: float) -> Rank:
-        """The same factors with another text score."""
+        """Return the same factors with another text score."""
         return Rank(text, self.distance, self.crowd, self.freshness, self.claim, self.ratings)
 
     def explained(self) -> dict[str, float]:
-        """The factors by name; their product is the score."""
+        """Return the factors by name. Their product is the score."""
         return {
             "text": self.text,
             "distance": self.distance,
@@ -93,11 +95,13 @@ def rank(
     ratings: Iterable[tuple[float, int]] = (),
     weights: Weights = DEFAULT_WEIGHTS,
 ) -> Rank:
-    """The rank of a hit; times in ms. Age counts from the earlier of claimed and first-seen time, and not at
-    all for pages and files. `weight` is the author's in the graph (`trust.graph.weights`), where it is known.
-    `claimed_long`: the reader trusts somebody, and a stranger's summary claims a long text that is not here.
-    `asked_in_vain`: who signed it was asked for the text again and again, and has none, or another one.
-    `ratings`: the weight of each person whose rating of the item counts, and the value, 1 to 5.
+    """Rank a hit. Times are in ms.
+
+    Age counts from the earlier of `claimed` and `received`. Pages and files do not age.
+    - `weight`: the author's weight from `trust.graph.weights`, if known.
+    - `claimed_long`: the reader trusts a person, and a stranger's summary claims a long, missing text.
+    - `asked_in_vain`: the signer repeatedly failed to supply the text.
+    - `ratings`: (rater's weight, value from 1 to 5) for each rating that counts.
     """
     by_distance = weights.distance.get(distance, weights.distance[None])
     crowd = _crowd(by_distance, distance, weight, weights)
@@ -113,8 +117,10 @@ def rank(
 
 
 def claims_much(record: Record) -> bool:
-    """Whether a sketch says that a text has more stems than a page: what a list of frequent words would say
-    too, and no reader can tell before the text is there."""
+    """Tell whether a sketch claims more than MUCH_STEMS stems.
+
+    Without the text, such a sketch could be a spammer's list of frequent words.
+    """
     item = record.body
     if not isinstance(item, Item) or item.sketch is None:
         return False
@@ -122,8 +128,7 @@ def claims_much(record: Record) -> bool:
 
 
 def _rated(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
-    """What an item's ratings make of its score: their weighted mean, as if one trusted person more had found
-    it neither good nor bad."""
+    """Return the factor for ratings, from their weighted mean with one extra neutral rating of weight 1."""
     lean, whole = 0.0, 1.0
     for weight, value in ratings:
         lean += weight * (value - _NEITHER) / (_BEST - _NEITHER)
@@ -132,22 +137,22 @@ def _rated(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
 
 
 def comment_share(distance: int | None, weight: float | None, weights: Weights = DEFAULT_WEIGHTS) -> float:
-    """What the words of a person's comment count for its item; nothing where a stranger wrote it."""
+    """Return the weight of a comment's words for its item, which is 0 for a stranger."""
     if distance is None:
         return 0.0
     return COMMENT_SHARE * weights.distance.get(distance, 0.0) * _lead(distance, weight, weights)
 
 
 def _crowd(by_distance: float, distance: int | None, weight: float | None, weights: Weights) -> float:
-    """What brings somebody from a crowd behind one voucher nearer to a stranger's factor."""
+    """Return the factor that moves a crowd behind one voucher towards strangers."""
     lead = 1.0 if distance is None else _lead(distance, weight, weights)
     stranger = weights.distance[None]
     return 1.0 if lead == 1.0 else (stranger + (by_distance - stranger) * lead) / by_distance
 
 
 def _lead(distance: int, weight: float | None, weights: Weights) -> float:
-    """Which part somebody has of what lifts people at their distance above strangers."""
+    """Return a person's share of the lead that their distance has over strangers."""
     if weight is None or distance < 2:
         return 1.0
-    # What the only person that a voucher vouches for would weigh is 1 here, one of n is 1/n.
+    # The quotient is 1/n for each of the n people that a voucher vouches for.
     return min(1.0, weight / HANDED_ON ** (distance - 1) * weights.crowd)

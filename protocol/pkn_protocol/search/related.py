@@ -1,4 +1,4 @@
-"""What is like an item: a query made of its own most telling stems (SPEC, Search, Related items)."""
+"""Queries for similar items, from an item's distinctive stems (SPEC, Search, Related items)."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 
 MOST_TELLING = 24
-"""Stems that are looked for: what an item is about shows in fewer, and each costs a look into the index."""
+"""Stems to look up. This is enough to show the subject, and each costs an index lookup."""
 
 
 def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], documents: int) -> list[int]:
-    """An item's stems that tell most about it, by frequency class and rarity.
+    """Return an item's most distinctive stems, by frequency class and rarity.
 
-    `frequencies` says how many documents have a stem; one that no other document has leads nowhere.
+    `frequencies` counts the documents with each stem. Stems that no other document has are skipped.
     """
     weights = dict(
         zip(
@@ -30,5 +30,5 @@ def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], do
 
 
 def query_of_stems(stems: list[int]) -> Query:
-    """A query for any of the stems; it has no words, and so no passages."""
+    """Build a query for any of the stems. It has no words, so it gives no passages."""
     return Query("", tuple(Term("", frozenset({stem})) for stem in stems))

@@ -16,15 +16,14 @@ _KEPT_BITS = 4
 
 @dataclass(frozen=True)
 class Statistics:
-    """Of some documents: how many they are, their mean length in stems, and for each term of the query how
-    many have it."""
+    """Number of documents, their mean length in stems, and the document frequency of each query term."""
 
     documents: int
     mean_length: float
     frequencies: tuple[int, ...]
 
     def weights(self) -> tuple[float, ...]:
-        """The inverse document frequency of each term: positive, whatever figures a peer sends."""
+        """Return each term's inverse document frequency, which is positive for any figures from a peer."""
         return self._weights
 
     @cached_property
@@ -32,26 +31,26 @@ class Statistics:
         return tuple(log1p((max(self.documents, df) - df + 0.5) / (df + 0.5)) for df in self.frequencies)
 
     def as_told(self) -> Statistics:
-        """What others are told: counts with their leading bits, the mean as a whole number."""
+        """Return the rounded statistics that peers get."""
         return Statistics(
             rounded(self.documents), float(round(self.mean_length)), tuple(map(rounded, self.frequencies))
         )
 
 
 def rounded(number: int) -> int:
-    """A count with its four leading bits: enough for scores, too little to tell what a peer holds."""
+    """Keep a count's four leading bits. That suffices for scores and hides what a peer holds."""
     spare = number.bit_length() - _KEPT_BITS
     return number if spare <= 0 else (number >> spare) << spare
 
 
 def bm25(classes: Sequence[int | None], length: int, statistics: Statistics) -> float:
-    """The score of a document: `classes` has for each term its frequency class (0 to 3), or None."""
+    """Score a document from each term's frequency class (0 to 3, or None)."""
     frequencies = [0.0 if kind is None else CLASS_FREQUENCY[kind] for kind in classes]
     return bm25_of(frequencies, length, statistics)
 
 
 def bm25_of(frequencies: Sequence[float], length: int, statistics: Statistics) -> float:
-    """The score of a document: how often it has each term, 0 where it has not, and its length in stems."""
+    """Score a document from each term's frequency and its length in stems."""
     norm = norm_of(length, statistics.mean_length)
     return sum(
         weight * frequency * (K1 + 1) / (frequency + norm)
@@ -61,5 +60,5 @@ def bm25_of(frequencies: Sequence[float], length: int, statistics: Statistics) -
 
 
 def norm_of(length: int, mean_length: float) -> float:
-    """What a document's length adds to a frequency before it saturates."""
+    """Return the length normalisation term of BM25."""
     return K1 * (1 - B + B * length / max(mean_length, 1.0))

@@ -1,4 +1,4 @@
-"""What may have been meant by a word that nobody has: words one slip of the pen away (SPEC, Search)."""
+"""Spelling suggestions, one edit away from a word without matches (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pkn_protocol.text.languages import UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, without_accents
 
 LEAST_CHARS = 3
-"""Everything is one slip away from a shorter word."""
+"""Shorter words are one edit away from too many others."""
 MOST_CHARS = 24
 """A longer word has too many neighbours to look up, and is seldom typed."""
 _ALPHABETS = (
@@ -17,14 +17,16 @@ _ALPHABETS = (
     ("\u03ac", "\u03ce", "αβγδεζηθικλμνξοπρστυφχψω"),
     ("\u0430", "\u045f", "абвгдежзийклмнопрстуфхцчшщъыьэюяё"),
 )
-"""First and last letter of a script, and what a slip puts in: accents are folded away with the stem."""
+"""First and last letter of each script, and the letters to try. Stemming removes accents."""
 _SAME_BEGINNING = 3
-"""Endings differ by at most so many letters where two words have one stem, and beginnings not at all."""
+"""Words with one stem share a prefix at least this long, and differ in at most this many letters."""
 
 
 def slips(word: str) -> Iterator[str]:
-    """The words that are one letter away from a normal word: left out, swapped with the next, another in its
-    place, or put in; each once. None of scripts that are not spelt, of numbers, nor of very long words."""
+    """Yield each word that is one deletion, swap, substitution or insertion away from a normal word.
+
+    Numbers, very long words and scripts without an alphabet yield nothing.
+    """
     letters = _alphabet(word)
     if not letters:
         return
@@ -36,9 +38,9 @@ def slips(word: str) -> Iterator[str]:
 
 
 def stems_of_slips(word: str, langs: Collection[str]) -> dict[int, list[str]]:
-    """The stems of those words in the languages at hand, each with the words that have it."""
+    """Map the stems of a word's `slips` in these languages to the words that have them."""
     found: dict[int, list[str]] = {}
-    # Not through the analyser's memory of tokens: a thousand non-words would push the real ones out.
+    # Use new analysers, since a thousand non-words would flush the shared token cache.
     analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
     for other in slips(word):
         normal = normal_form(other)
@@ -49,8 +51,11 @@ def stems_of_slips(word: str, langs: Collection[str]) -> dict[int, list[str]]:
 
 
 def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[str]) -> str | None:
-    """The word of the texts that has a stem, as it was written: one that is among those that may have been
-    meant, else one with another ending. None where there is none, as when a hash is another word's too."""
+    """Return a word of the texts with this stem, as written.
+
+    Prefer a word in `meant`, then one that differs in its ending. Return None otherwise, as after a hash
+    collision.
+    """
     other: str | None = None
     analyser = Analyser(analysed_as(lang))
     for token in (token for text in texts for token in dict.fromkeys(text.split())):

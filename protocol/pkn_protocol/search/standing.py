@@ -1,4 +1,4 @@
-"""Standing queries: which of many an item matches on its arrival (SPEC, Search, Standing queries)."""
+"""Matching of arriving items against saved queries (SPEC, Search, Standing queries)."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ K = TypeVar("K", bound=Hashable)
 
 
 class StandingQueries(Generic[K]):
-    """Queries by name, looked up by the stems of an item: those that share none with it cost nothing.
+    """Named queries indexed by stem, so that an item is tested only against those that share a stem.
 
-    A query of None has filters and no words; every item matches its words.
+    A query of None has only filters and matches every item.
     """
 
     def __init__(self, queries: Mapping[K, Query | None]) -> None:
@@ -28,10 +28,9 @@ class StandingQueries(Generic[K]):
                     self._by_stem[stem].add(key)
 
     def matching(self, terms: Terms, lang: str) -> list[K]:
-        """The queries whose words an item has, in the order in which they were given.
+        """Return the queries whose words match an item, in their original order.
 
-        The same as asking `documents.text_score` of each: any word, all words of phrases, none that is
-        excluded. Filters, and whether the words of a phrase follow one another, are for the caller.
+        The rule is that of `documents.text_score`. The caller checks filters and the word order of phrases.
         """
         near = set(self._wordless)
         for stem in self._by_stem.keys() & terms.classes.keys():

@@ -1,5 +1,4 @@
-"""One text in several items: copies, near-duplicates and cuttings, told by records and sketches alone (SPEC,
-Search, Variants)."""
+"""Detection of copies, near-duplicates and cuttings from records and sketches (SPEC, Search, Variants)."""
 
 from __future__ import annotations
 
@@ -22,7 +21,7 @@ from pkn_protocol.values import value_class
 NEAR = 0.8
 """The least similarity of near-duplicates."""
 STILL_A_CUTTING = 0.25
-"""A cutting that has grown into something else is a text of its own."""
+"""A cutting less similar than this counts as a separate text."""
 LEAST_STEMS = 8
 """Shorter texts are alike by chance."""
 _ROUNDING = 1e-6
@@ -40,7 +39,7 @@ class Likeness(StrEnum):
 
 @value_class
 class Ranked:
-    """A match; `standing` is what its author counts in the rank, whatever the text."""
+    """A match. `standing` is its author's factor in the rank."""
 
     record: Record
     standing: float
@@ -48,22 +47,24 @@ class Ranked:
 
 @dataclass(slots=True)
 class VariantGroup:
-    """A match that is shown, and those of the same text that stand below it, best first."""
+    """A shown match with its variants, best first."""
 
     shown: Ranked
     variants: list[tuple[Ranked, Likeness]] = field(default_factory=list)
 
 
 class Variants:
-    """Joins the matches of one query."""
+    """Grouping of one query's matches."""
 
     def __init__(self) -> None:
         self._read: dict[Cid, Mapping[int, int]] = {}
 
     def grouped(self, ranked: Sequence[Ranked], most: int) -> list[VariantGroup]:
-        """The first `most` texts of matches by falling rank. Each match is compared with those that are shown
-        and stands below the first of them that is the same text; but never below one whose author counts
-        less, or a stranger could hide what a friend wrote behind a copy of it."""
+        """Group ranked matches into at most `most` distinct texts.
+
+        A match joins the first group with the same text whose author's standing is no lower. Otherwise a
+        stranger could hide a friend's item behind a copy.
+        """
         groups: list[VariantGroup] = []
         sketches = _Sketches([_sketch(one.record) for one in ranked])
         by_id: dict[Cid | str, list[int]] = defaultdict(list)
@@ -104,7 +105,7 @@ class Variants:
         if here is not None and there is not None:
             if here != there:
                 return None
-            # Of one author they may be episodes of a podcast, which all name its home page.
+            # One author's bookmarks may be podcast episodes that all name the home page.
             if shown.author != other.author:
                 return Likeness.SAME
         if one.payload is not None and two.payload is not None and one.payload.cid == two.payload.cid:
@@ -136,8 +137,7 @@ def _sketch(record: Record) -> bytes:
 
 
 def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
-    """How much of two texts together is common to both: frequencies of stems, the lower of both over the
-    higher (weighted Jaccard), 0 to 1. A word that is said oftener in one of them counts as a difference."""
+    """Return the weighted Jaccard similarity of two texts' stem frequencies, from 0 to 1."""
     if len(one) > len(other):
         one, other = other, one
     common = sum(CLASS_FREQUENCY[min(kind, other[stem])] for stem, kind in one.items() if stem in other)
@@ -146,10 +146,12 @@ def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
 
 
 def outdated(records: Collection[Record], near: Collection[AuthorId], held: Collection[Cid]) -> set[Cid]:
-    """Which of several records are older versions of others among them: replaced by their author or, on a
-    page, by somebody near. Where one of two is not held here, so that what lies between is not known: every
-    earlier one of an author that is not held, and of those held what is earlier than a version that replaces
-    so many that it could name no more."""
+    """Return the records that later ones among them supersede.
+
+    The author can replace a version, and so can a near person on a page. Versions between two records are
+    unknown unless both are held. So an author's earlier version is also outdated if it is not held, or if the
+    later one is not held and has a full `replaces` list.
+    """
     if len({record.item_id for record in records}) == len(records):
         return set()
     ids = {record.id: record for record in records}
@@ -184,7 +186,7 @@ def _may_follow(earlier: Record, later: Record, near: Collection[AuthorId]) -> b
 
 
 def _is_cutting(one: Record, other: Record) -> bool:
-    """Whether one was grown from the other, or both from a third."""
+    """Tell whether one derives from the other, or both from a third."""
     origins = {_origin(one), _origin(other)} - {None}
     return (
         _origin(other) in _names(one)
@@ -198,7 +200,7 @@ def _origin(record: Record) -> Cid | None:
 
 
 def _names(record: Record) -> set[Cid]:
-    """The ids that a cutting may say it comes from."""
+    """Return the ids that a cutting may name as its source."""
     return {record.id, record.item_id, *record.replaces}
 
 
@@ -218,7 +220,7 @@ class _Sketches:
         self._weights = self._rows.sum(1, np.uint16).astype(np.float64)
 
     def near(self, place: int) -> list[int]:
-        """The later matches whose sketch has a similarity of `NEAR` to that of one, and a few with less."""
+        """Return the later matches with a similarity of at least `NEAR`, plus a few false positives."""
         weight, later = float(self._weights[place]), place + 1
         if not weight:
             return []
