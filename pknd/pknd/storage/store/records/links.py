@@ -10,10 +10,17 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
 from pknd.storage.store.rows import insert_rows
 
+_NAMES = (
+    "SELECT substr(?1, 5, 8) AS name, author, id = item AS is_proven FROM record WHERE item = ?1 AND shown"
+    " UNION SELECT handle, author, 0 FROM record JOIN handle ON handle.record = record.rowid"
+    " WHERE item = ?1 AND shown"
+)
 LINKING = (
-    "record.rowid IN (SELECT link.record FROM link WHERE link.target IN"
-    " (SELECT ?1 UNION SELECT substr(?1, 5, 8) UNION SELECT handle FROM record AS version"
-    " JOIN handle ON handle.record = version.rowid WHERE version.item = ?1 AND version.shown))"
+    "record.rowid IN (SELECT link.record FROM link WHERE target = ?1"  # noqa: S608
+    f" UNION SELECT link.record FROM ({_NAMES}) AS named CROSS JOIN link ON target = name"
+    " CROSS JOIN record AS linking ON linking.rowid = link.record"
+    " WHERE is_proven OR named.author IN"
+    " (SELECT author FROM record WHERE item = linking.item AND shown AND +kind IN (linking.kind, 'page')))"
 )
 """SQL for the records that link to the item ?1: by its id, its short id or its handle."""
 
@@ -44,15 +51,17 @@ def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | 
     for cid in record.body.links if isinstance(record.body, Item) else ():
         if low <= cid <= high:
             return cid
-    row = db.execute("SELECT item FROM record WHERE item BETWEEN ? AND ? AND +head", (low, high)).fetchone()
+    first = "SELECT item FROM record WHERE item BETWEEN ? AND ? AND +id = +item AND +shown"
+    row = db.execute(first, (low, high)).fetchone()
     if row is None:
-        # Anybody can copy a handle. Only the authors of the linking item say what it means.
+        # Anybody can copy a handle, or sign a later version of an item whose id they made up.
         row = db.execute(
-            "SELECT item FROM handle CROSS JOIN record ON record.rowid = handle.record"
-            " WHERE handle = ? AND shown AND author IN"
-            " (SELECT author FROM record WHERE item = ? AND shown AND +kind IN (?, 'page'))"
-            " ORDER BY time, id LIMIT 1",
-            (target, record.item_id, record.kind),
+            "SELECT item FROM record NOT INDEXED WHERE rowid IN (SELECT record FROM handle WHERE handle = ?1"
+            " UNION SELECT rowid FROM record WHERE item BETWEEN ?2 AND ?3) AND shown AND author IN"
+            " (SELECT author FROM record WHERE item = ?4 AND shown AND +kind IN (?5, 'page'))"
+            " ORDER BY author <> ?6, author IS NOT (SELECT author FROM record WHERE id = ?4), time, id"
+            " LIMIT 1",
+            (target, low, high, record.item_id, record.kind, record.author),
         ).fetchone()
     return None if row is None else Cid(row[0])
 
