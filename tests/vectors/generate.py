@@ -23,7 +23,8 @@ from pkn_protocol.records.circles import (
     seal_record,
 )
 from pkn_protocol.records.codec import SIGNATURE_DOMAIN, countersign_device, sign_record
-from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, dag_cbor_cid, did_key, raw_cid
+from pkn_protocol.records.hidden import hidden_fields
+from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, dag_cbor_cid, did_key, raw_cid, short_id
 from pkn_protocol.records.model import (
     Body,
     Comment,
@@ -37,12 +38,14 @@ from pkn_protocol.records.model import (
     Retraction,
     Share,
     Tagging,
+    Unknown,
     Vector,
     Vouch,
 )
 from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree, seal_chunk
 from pkn_protocol.records.rosters import named_circle, seal_roster
 from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.records.targets import ITSELF, NOWHERE, link_key, pack_targets
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from tests.vectors import (
@@ -95,6 +98,13 @@ def valid_records() -> list[tuple[str, Record]]:
         item=first.id,
         replaces=(first.id,),
     )
+    targets = {
+        "a%20b.md#top": short_id(first.id),
+        "[[ Drag\\|it ]]": b"a handle",
+        "./": ITSELF,
+        "C#.md": NOWHERE,
+    }
+    table = {link_key(href): target for href, target in targets.items()}
     # A byte field that begins like a CID: some encoders take it for a link.
     trap = b"\x01\x71\x12\x20" + bytes(32)
     device = sign_record(
@@ -151,6 +161,27 @@ def valid_records() -> list[tuple[str, Record]]:
         (
             "a retraction with a field that must be understood",
             _raw({"kind": "retraction", "item": CidLink(first.id), "!from": TIME}),
+        ),
+        (
+            "links: a%20b.md#top to the first note, [[ Drag\\|it ]] to a handle, ./ to itself, C#.md nowhere",
+            signed("note", Item(title="Links", links=(first.id,), targets=pack_targets(table, 48))),
+        ),
+        ("the note with that handle", signed("note", Item(title="Drag", handle=b"a handle"))),
+        ("a table without room for all", signed("note", Item(title="t", targets=pack_targets(table, 24)))),
+        (
+            "targets and a handle of other sizes",
+            _raw({"kind": "note", "title": "t", "targets": bytes(13), "handle": b"x"}),
+        ),
+        (
+            "a drop of the first version",
+            _raw(
+                {
+                    "kind": "drop",
+                    "item": CidLink(first.id),
+                    "replaces": [CidLink(first.id)],
+                    "about": CidLink(second.id),
+                }
+            ),
         ),
     ]
 
@@ -329,6 +360,7 @@ def circle_vectors() -> Json:
         nonce=b"nonce of a grant........",
     )
     grant = signed("grant", body)
+    [comments] = hidden_fields(inner.id, [(6, b" %%not yet%%")])
     roster = seal_roster(
         "garden", 1, {AuthorId(MEMBER.public): 0}, owner=grant.author, epoch=epoch, nonce=bytes(24)
     )
@@ -339,6 +371,8 @@ def circle_vectors() -> Json:
         "tag": epoch.tag.hex(),
         "inner": inner.block.hex(),
         "sealed": sealed.block.hex(),
+        "hidden": signed("hidden", Unknown(), audience="private", item=inner.id, extra=comments).block.hex(),
+        "with_hidden": b"sealed %%not yet%% text".hex(),
         "grant": grant.block.hex(),
         "named_grant": signed("grant", body, extra={"roster": roster}).block.hex(),
         "named_audience": named_circle(grant.author, "garden"),
