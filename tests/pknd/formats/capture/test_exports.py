@@ -345,6 +345,33 @@ def test_keep_in_another_language(tmp_path: Path) -> None:
     assert texts(tmp_path / "a.zip") == {
         "Rope.md": '---\ntitle: "Rope"\ntags: ["boat"]\n---\n- [x] Rope\n\n![](attachments/p.jpg)\n'
     }
+    with zipfile.ZipFile(tmp_path / "a.zip") as zipped, tarfile.open(tmp_path / "a.tgz", "w:gz") as archive:
+        zipped.extractall(tmp_path)
+        (tmp_path / "Takeout/Notizen/z.jpg").write_bytes(os.urandom(2**21))
+        archive.add(tmp_path / "Takeout", "Takeout")
+    assert "![](attachments/p.jpg)" in texts(tmp_path / "a.tgz")["Rope.md"]
+    (tmp_path / "cut.tgz").write_bytes((tmp_path / "a.tgz").read_bytes()[:-999])
+    with pytest.raises(CaptureError, match="cannot be read"):
+        unfolded(tmp_path / "cut.tgz")
+
+
+@pytest.mark.parametrize(
+    ("right", "wrong"),
+    [
+        ("long", "long<![CDATA[x]]><div>y</div>"),
+        ("long", "long\x0b"),
+        ("</title>", " & knots</title>"),
+        ("</note>", "<a></b></note>"),
+        ("</note>", "</nose>"),
+        ("</note>", "</note>&"),
+    ],
+)
+def test_a_damaged_evernote_note_is_named_and_costs_no_other(tmp_path: Path, right: str, wrong: str) -> None:
+    notes = [made.enex_note(title, "It is long", "20240102T030405Z") for title in ("Rope", "Net", "Oar")]
+    (tmp_path / "N.enex").write_text(made.enex(*(one.replace(right, wrong) for one in notes[:2]), notes[2]))
+    out = unfolded(tmp_path / "N.enex")
+    assert sorted(out.keys) == ["N/Net.md", "N/Oar.md", "N/Rope.md"] and len(out.problems) == 2
+    assert all("It is long" in (out.folder / name).read_text() for name in out.keys)
 
 
 def test_simplenote_and_bear_leave_their_trash_and_keep_notes_private(tmp_path: Path) -> None:

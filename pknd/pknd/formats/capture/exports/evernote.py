@@ -6,13 +6,16 @@ second in which it was made.
 
 from __future__ import annotations
 
+import os
 import re
 from base64 import b64decode
 from binascii import Error as BadBase64
 from collections import defaultdict
 from collections.abc import Generator
+from contextlib import closing
 from dataclasses import dataclass, field
 from hashlib import md5
+from itertools import count
 from mimetypes import guess_extension
 from pathlib import Path
 from typing import IO
@@ -28,6 +31,9 @@ _CONTENT_CHARS = 64 * 1024 * 1024
 _FIELD_CHARS = 64 * 1024
 _ATTACHMENTS = "attachments"
 _TO_NOTE = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
+_NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
+_MOST_DAMAGES = 1000
+"""Evernote itself writes some notes that are not well-formed. They must not cost the notes after them."""
 _FIELDS = frozenset(
     {
         *("title", "created", "tag", "source-url", "mime", "file-name"),
@@ -64,28 +70,58 @@ class _Attachment:
 def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write out the notes of a notebook; yields how many there are so far."""
     reader = _Reader(notebook_of(path), out)
+    start, line, around = 0, 1, b""
+    with path.open("rb") as file, closing(reader):
+        for damages in count():
+            parser = _parser(reader, around)
+            try:
+                yield from _parse(file, parser, out)
+                break
+            except expat.ExpatError as error:
+                parser.buffer_text = False  # hands over the text before the damage
+                line += error.lineno - 1
+                file.seek(start + max(parser.ErrorByteIndex - len(around), 1))
+            found = _skip_to_field(file) if damages < _MOST_DAMAGES else None
+            if found is None:
+                if not out.notes:
+                    raise CaptureError("damaged", f"{out.name} is damaged at line {line}", "export it again")
+                out.failed(f"line {line}", "the file is damaged here; what stands before was read")
+                break
+            tag, skipped_lines = found
+            around = reader.resume(line, within_note=tag != b"<note>")
+            start, line = file.tell(), line + skipped_lines
+    reader.settle_keys()
+
+
+def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
+    """Make a parser that stands within the open tags `around`."""
     parser = expat.ParserCreate()
+    parser.Parse(around, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
     parser.StartElementHandler, parser.EndElementHandler = reader.start, reader.end
     parser.CharacterDataHandler, parser.EntityDeclHandler = reader.text, reader.entity
-    told = 0
-    try:
-        with path.open("rb") as file:
-            while data := file.read(_READ_BYTES):
-                parser.Parse(data, False)
-                if out.notes > told:
-                    told = out.notes
-                    yield told
-            parser.Parse(b"", True)
-    except expat.ExpatError as error:
-        if not out.notes:
-            raise CaptureError(
-                "damaged", f"{out.name} is damaged at line {error.lineno}", "export it again"
-            ) from None
-        out.failed(f"line {error.lineno}", "the file is damaged here; what stands before was read")
-    finally:
-        reader.close()
-    reader.settle_keys()
+    return parser
+
+
+def _parse(file: IO[bytes], parser: expat.XMLParserType, out: Unfolding) -> Generator[int, None, None]:
+    while data := file.read(_READ_BYTES):
+        before = out.notes
+        parser.Parse(data, False)
+        if out.notes > before:
+            yield out.notes
+    parser.Parse(b"", True)
+
+
+def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
+    """Move to the next tag at which reading can go on. Return it, and the number of lines skipped."""
+    data, lines = b"", 0
+    while more := file.read(_READ_BYTES):
+        data = data[-len(b"<resource>") :] + more
+        lines += more.count(b"\n")
+        if found := _NEXT_FIELD.search(data):
+            file.seek(found.start() - len(data), os.SEEK_CUR)
+            return found[0], lines - data.count(b"\n", found.start())
+    return None
 
 
 def notebook_of(path: Path) -> str:
@@ -116,7 +152,24 @@ class _Reader:
             "hostile", f"{self._out.name} declares entities of its own ({name[:40]}), as no export does"
         )
 
+    def resume(self, line: int, *, within_note: bool) -> bytes:
+        """Keep what was read of a damaged note, and return the tags that are open from now on."""
+        self.close()
+        if "note" not in self._open:
+            self.start("note", {})
+        elif self._open[-1] in ("title", "content"):
+            self.end(self._open[-1])
+        note = f'"{self._note.title}"' if self._note.title else "a note"
+        self._out.failed(f"line {line}", f"the file is damaged here; {note} may lack a part")
+        if self._content and not within_note:
+            self._end_of_note()
+        self._open = ["en-export", "note"] if within_note else ["en-export"]
+        return "".join(f"<{name}>" for name in self._open).encode()
+
     def start(self, name: str, _: dict[str, str]) -> None:
+        if self._open[-1:] == ["content"]:
+            # CDATA within the note has ended the one around it.
+            self._content += "".join(self._said).lstrip()
         self._open.append(name)
         self._said, self._chars = [], 0
         if name == "note":
@@ -154,7 +207,7 @@ class _Reader:
             elif name == "file-name":
                 self._attachment.name = said
         elif name == "content":
-            self._content = said
+            self._content += said
         elif name == "title" and within == "note":
             self._note.title = said
         elif name == "created" and within == "note":

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import tarfile
 from collections.abc import Callable, Generator
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.values import value_class
@@ -16,6 +17,7 @@ from pknd.formats.capture.exports.bookmark_tables import table_layout, unfold_ta
 from pknd.formats.capture.exports.evernote import unfold_evernote
 from pknd.formats.capture.exports.joplin import unfold_joplin
 from pknd.formats.capture.exports.keep import keep_folder, unfold_keep
+from pknd.formats.capture.exports.keep_tgz import GZIP_MARK, keep_folder_in_tgz, unfold_keep_tgz
 from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
 from pknd.formats.capture.exports.notion import is_notion, unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
@@ -62,6 +64,7 @@ OBSIDIAN = Format("Obsidian vault", "obsidian", "note", unfold_vault)
 NOTES = Format("Archive of notes", "notes", "note", unfold_vault)
 PINBOARD = Format("Pinboard export", "pinboard", "bookmark", unfold_pinboard)
 KEEP = Format("Google Keep export", "keep", "note", unfold_keep, has_ids=False)
+_KEEP_TGZ = replace(KEEP, unfold=unfold_keep_tgz)
 SIMPLENOTE = Format("Simplenote export", "simplenote", "note", unfold_simplenote)
 TEXTBUNDLES = Format("Archive of TextBundles", "textbundle", "note", unfold_textbundles)
 
@@ -101,6 +104,8 @@ def recognise(path: Path) -> Format | None:
     head = read_head(path)
     if head.startswith(ZIP_MARK):
         return _in_zip(path)
+    if head.startswith(GZIP_MARK):
+        return None if keep_folder_in_tgz(path) is None else _KEEP_TGZ
     if head[257:262] == b"ustar" and re.match(rb"(?:\./)?[0-9a-f]{32}\.md\0|resources/", head[:100]):
         return JOPLIN if _is_joplin(path) else None
     return format_of_text(head_text(head))
