@@ -20,6 +20,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
     words = ["".join(chance.choices(string.ascii_lowercase, k=9)) for _ in range(3000)]
     long = docx(" ".join([*words, *words, "quince", "jelly"]), {"word/film": chance.randbytes(2**21)})
     (folder / "almanac.docx").write_bytes(long)
+    (folder / "diary.md").write_text("# Diary\n" + " ".join([*words * 3, "medlar"]))
     (folder / "scan.pdf").write_bytes(pdf(""))
     (folder / "old.doc").write_bytes(b"\xd0\xcf\x11\xe0" + bytes(600))
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
@@ -31,6 +32,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
         assert "2 files gave no text" in told and scan in told and "no reader for its format" in told
         wait_for("all formats", lambda: len(bruno.titles("wheelbarrow", "--limit", "20")) == len(MAKERS))
         wait_for("the last word of a long one", lambda: bruno.titles("quince", "--local") == ["Garden"])
+        wait_for("that of a long note", lambda: bruno.titles("medlar", "--local") == ["Diary"])
         assert bruno.titles("almanac", "--local") == ["Garden"]
         assert bruno.titles('"jelly quince"', "--local") == []
         [hit] = bruno.pkn("query", '"quince jelly"')["hits"]

@@ -25,7 +25,7 @@ from pknd.storage.store.records.lookup import Held
 MOST_READ = 20
 """Of the matches so many are read: on two collections forty and a hundred gave the same first ten."""
 MOST_TEXT_BYTES = 64 * 1024
-"""What is fetched unasked is no longer; reading it takes a few milliseconds."""
+"""Reading so much takes a few milliseconds."""
 MOST_BYTES = 512 * 1024
 """Of all texts together: some tens of milliseconds."""
 

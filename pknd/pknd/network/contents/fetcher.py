@@ -38,8 +38,8 @@ BACKGROUND_BYTES = 64 * 1024
 are: they are missing only after a loss, and a friend may hold the last copy."""
 BACKGROUND_DISTANCE = 2
 DOCUMENT_BYTES = 32 * 1024 * 1024
-"""Documents up to this size are fetched too, from trusted people and members of the user's circles. A sketch
-lacks most words of a long document, and earlier releases signed none."""
+"""Documents and long texts up to this size are fetched too, from trusted people and members of the user's
+circles. A sketch lacks most of their words, and earlier releases signed none for documents."""
 _DOCUMENTS_SHARE = 0.5
 """Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
 BACKGROUND_EVERY_S = 60.0
@@ -311,7 +311,7 @@ class Fetcher:
                     self.withheld.forget(came)
                     yield came
             # New notes wait for the end of a step.
-            step = _AT_ONCE if any(map(document_of, left.values())) else _BATCH
+            step = _AT_ONCE if any(_size(one) > BACKGROUND_BYTES for one in left.values()) else _BATCH
             for batch in parts([(row, record.id) for row, record in left.items()], step):
                 self._not_had[1].update(cid for row, cid in batch if left[row].author == me)
                 await self._download(await read(partial(_still_held, listed=batch)))
@@ -333,10 +333,9 @@ class Fetcher:
 
     async def _fits(self, held: Held) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""
-        item = held.record.body
-        if not isinstance(item, Item) or item.payload is None or item.payload.size <= BACKGROUND_BYTES:
+        if (size := _size(held.record)) <= BACKGROUND_BYTES:
             return True
-        size = item.payload.size + sum(one.download.total for one in self._running.values())
+        size += sum(one.download.total for one in self._running.values())
         if held.record.author != self._env.keys.author:
             return len(self._running) < _MOST_BESIDE and await self._room.has_room(size, _DOCUMENTS_SHARE)
         return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _KEPT_FREE
@@ -364,9 +363,12 @@ def _has_text(record: Record) -> bool:
     item = record.body
     if not isinstance(item, Item) or item.payload is None:
         return False
-    return document_of(record) is not None or (
-        is_text(item.payload) and item.payload.size <= BACKGROUND_BYTES
-    )
+    return document_of(record) is not None or is_text(item.payload)
+
+
+def _size(record: Record) -> int:
+    item = record.body
+    return item.payload.size if isinstance(item, Item) and item.payload is not None else 0
 
 
 def _still_held(db: sqlite3.Connection, listed: Sequence[tuple[int, Cid]]) -> list[Held]:
