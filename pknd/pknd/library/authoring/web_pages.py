@@ -69,7 +69,8 @@ class PageFetcher:
         try:
             answer = await self._client.fetch(url, types=_TYPES, limits=_LIMITS)
         except FetchError as error:
-            return WebPage(problem=error.message, is_private=is_private or error.is_private)
+            problem = "; ".join(filter(None, (error.message, error.hint)))
+            return WebPage(problem=problem, is_private=is_private or error.is_private)
         read = await asyncio.to_thread(self._read, answer)
         text = clipped(read.text[:PAGE_TEXT_BYTES], PAGE_TEXT_BYTES).strip()
         title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()

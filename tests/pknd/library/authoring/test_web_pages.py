@@ -70,7 +70,8 @@ async def test_a_page_is_saved_later_changes_vanishes_and_is_retracted(tmp_path:
         site.answers["/t"] = told(PAGE.replace(b"syzygy", b"perigee"))
         await keep(ann, url)
         del site.answers["/t"]
-        assert "404" in (await keep(ann, url, note="it has gone")).warnings[0]
+        [warning, *_] = (await keep(ann, url, note="it has gone")).warnings
+        assert warning.endswith('"404 Not Found"; check the address')
         await finds(ann, "perigee tag:sea", TITLE)
         await finds(ann, "syzygy")
         await ann.library.items.retract(first.item)
