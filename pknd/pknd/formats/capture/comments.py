@@ -46,7 +46,9 @@ _NEAR_CHARS = 80
 
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
     """Find the comments, each with the space or the line that would be left over without it."""
-    if media_type not in (MARKDOWN, HTML) or not any(mark in text for mark in MARKS):
+    # A single character is found many times faster than two.
+    is_marked = ("%" in text and "%%" in text) or ("<" in text and "<!--" in text)
+    if not is_marked or media_type not in (MARKDOWN, HTML):
         return []
     if media_type == HTML:
         found: Iterator[Span] = (one.span() for one in _IN_PAGE.finditer(text) if one["comment"])
@@ -66,6 +68,8 @@ def without_comments(text: str, media_type: str | None = MARKDOWN) -> str:
 
 
 def without_spans(text: str, spans: Sequence[Span]) -> str:
+    if not spans:
+        return text
     edges = [0, *(edge for span in spans for edge in span), len(text)]
     return "".join(text[begin:end] for begin, end in zip(edges[::2], edges[1::2], strict=True))
 

@@ -10,6 +10,7 @@ EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_CHARS = (1024, 8192)
 """The second is for texts that begin with badges or long addresses."""
+_MARK_CHARS = 100
 _BRACKETED = re.compile(r"\[([^\[\]]+)\]")
 _DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
@@ -18,6 +19,12 @@ _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(
 
 def markdown_excerpt(text: str, title: str) -> str:
     """Make the excerpt of a Markdown text, without its marks."""
+    # The first paragraphs are mostly enough, unless code or an element goes on behind them.
+    first = text[: max(text.find("\n\n", EXCERPT_CHARS + len(title) + _MARK_CHARS, _READ_CHARS[0]), 0)]
+    if not any(mark in first for mark in ("```", "~~~", "<", "…")):
+        excerpt = excerpt_of(plain_prose(first), title)
+        if excerpt.endswith("…") and "[" not in excerpt:
+            return excerpt
     for length in _READ_CHARS:
         plain = plain_prose(text[:length])
         if len(text) <= length or len(plain) > 2 * EXCERPT_CHARS:

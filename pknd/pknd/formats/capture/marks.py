@@ -14,8 +14,8 @@ from typing import TypeAlias
 _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
 """A mark without which the pattern need not be tried, the pattern, and what stays of a match."""
 
-_TARGET = r"\((?>[^()\n]|\([^()\n]*+\))*+(?:\)|\Z)"
-_WORDS = r"((?>[^\[\]]|\[[^\[\]]*+\])*+)"
+_TARGET = r"\((?>[^()\n]++|\([^()\n]*+\))*+(?:\)|\Z)"
+_WORDS = r"((?>[^\[\]]++|\[[^\[\]]*+\])*+)"
 # Only elements of HTML: the <T> of Vec<T> is none.
 _WITHIN_WORDS = "a|abbr|b|big|cite|code|del|em|font|i|ins|kbd|mark|s|samp|small|span|strong|sub|sup|tt|u|var"
 _BETWEEN_WORDS = (
@@ -50,8 +50,8 @@ _INLINE: Sequence[_Rule] = (
     ("<", re.compile(rf"</?(?:{_BETWEEN_WORDS})(?:\s[^<>]*)?/?>"), " "),
     ("**", re.compile(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
     ("__", re.compile(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
-    ("*", re.compile(r"(?<![\w*])\*(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
-    ("_", re.compile(r"(?<!\w)_(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
+    ("*", re.compile(r"\*(?<![\w*]\*)(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
+    ("_", re.compile(r"_(?<!\w_)(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
     ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
     ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
@@ -64,6 +64,7 @@ _LITERAL = re.compile(
     r"|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)",
     re.MULTILINE,
 )
+_LITERAL_MARKS = ("`", "~~~", "\\", "<code>", "&")
 _HOLE = "\0"
 """Around the number of a literal, while marks are removed."""
 _HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
@@ -96,7 +97,9 @@ def _plain(text: str, rules: Sequence[_Rule]) -> str:
         literals[number] = written or unescape(found["element"] or found["entity"] or "")
         return f"{_HOLE}{number}{_HOLE}"
 
-    text = _LITERAL.sub(set_aside, text.replace(_HOLE, ""))
+    text = text.replace(_HOLE, "")
+    if any(mark in text for mark in _LITERAL_MARKS):
+        text = _LITERAL.sub(set_aside, text)
     for mark, pattern, kept in rules:
         if mark in text:
             text = pattern.sub(kept, text)

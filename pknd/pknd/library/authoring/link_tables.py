@@ -14,6 +14,7 @@ from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import (
+    ENTRY_BYTES,
     HANDLE_BYTES,
     ITSELF,
     NOWHERE,
@@ -90,16 +91,20 @@ def next_targets(
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
     """Add links and their table to the finished body of a version of `item`."""
     ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
-    body = replace(body, links=tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS])
-    if item is None and not body.links and set(targets.values()) <= {NOWHERE}:
+    links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
+    if item is None and not links and set(targets.values()) <= {NOWHERE}:
         return body
-    # Readers find by name what has no room, so equal names come first.
-    name = {href: path_in(href)[-1] for href in targets if named_item(href) not in body.links}
-    count = Counter(name.values())
-    table: dict[bytes, bytes] = {}
-    for href in sorted(name, key=lambda href: (targets[href] == NOWHERE, count[name[href]] == 1)):
-        table.setdefault(link_key(href), ITSELF if targets[href] == item else _short(targets[href]))
+    hrefs = [href for href in targets if named_item(href) not in links]
+    body = replace(body, links=links)
     room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode(write_body(body)))
+    if len(hrefs) * ENTRY_BYTES > room:
+        # Readers find by name what has no room, so equal names come first.
+        name = {href: path_in(href)[-1] for href in hrefs}
+        count = Counter(name.values())
+        hrefs.sort(key=lambda href: (targets[href] == NOWHERE, count[name[href]] == 1))
+    table: dict[bytes, bytes] = {}
+    for href in hrefs:
+        table.setdefault(link_key(href), ITSELF if targets[href] == item else _short(targets[href]))
     return replace(body, targets=pack_targets(table, room) if table else None)
 
 
