@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,7 +14,15 @@ import pytest
 from bench.links import crawl, marked_copy
 from pkn_cli.output.markdown import rendered
 from pkn_cli.output.references import item_ref
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import ImportRequest
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import Home
+from pknd.storage.repair import repair
 from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, befriend, join, meet, until_read
 
 MANY = 70
 SVG = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script><circle r="{}"/></svg>'
@@ -141,3 +150,45 @@ def test_a_note_may_have_more_links_than_a_record_holds(tmp_path: Path) -> None:
         item = anna.pkn("show", ids(anna)["All"])
     names = {one["id"]: f"days/{one['name']}" for one in item["linked"]}
     assert [names[item["targets"][one]] for one in files] == list(files) and item["versions"] == 1
+
+
+async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path) -> None:
+    files = {
+        "a/rules.md": "# Nets\n[boats](../b/rules.md) [mine](../diary.md) %%[[tides]]%%",
+        "b/rules.md": "# Boats\n[nets](../a/rules.md)",
+        "tides.md": "# Tides",
+        "diary.md": "---\nprivate: true\n---\n# Diary\n[nets](a/rules.md)",
+    }
+    top, anna, bruno = write(tmp_path / "notes", files), Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop, home = another_machine(anna), Home(anna.folder)
+
+    async def links(person: Inside) -> set[tuple[str, str]]:
+        await until_read(person, "Nets", "Boats", "Tides", *(() if person is bruno else ("Diary",)))
+        items, found = person.daemon.library.items, set()
+        for one in (await items.listed(ListFilter())).items:
+            item = await items.show(one.id, fetch=True, timeout_s=9)
+            found |= {(item.title, other.title) for other in item.linked}
+        return found
+
+    shared = {("Nets", "Boats"), ("Boats", "Nets")}
+    own = shared | {("Nets", "Diary"), ("Diary", "Nets")}
+    async with anna.running(), bruno.running():
+        await befriend(anna, bruno)
+        await meet(anna, bruno)
+        async for _ in anna.daemon.transfer.work.import_paths(ImportRequest((str(top),), audience="trusted")):
+            pass
+        assert await links(bruno) == shared
+        await join(laptop, anna)
+        async with laptop.running():
+            await meet(laptop, anna)
+            assert await links(laptop) == own
+    backup, now = tmp_path / "backup", anna.now()
+    make_backup(home, backup, with_files=True, now=now, random_bytes=os.urandom, progress=lambda *_: None)
+    restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)
+    async with anna.running():
+        assert await links(anna) == own
+    with home.database.open("r+b") as file:
+        file.write(bytes(100))
+    assert repair(anna.folder, now=now).repaired
+    async with anna.running():
+        assert await links(anna) == own
