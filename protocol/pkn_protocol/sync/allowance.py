@@ -1,11 +1,10 @@
-"""How often something may happen: so many times at once, and then once in so long (a generic cell rate, as in
-ITU-T I.371)."""
+"""A rate limiter with bursts (the generic cell rate algorithm of ITU-T I.371)."""
 
 from __future__ import annotations
 
 
 class Allowance:
-    """`burst` times at once, and one more for each `every` ms."""
+    """A limit of `burst` events at once, refilled by one per `every` ms."""
 
     __slots__ = ("_every", "_full", "_window")
 
@@ -13,11 +12,11 @@ class Allowance:
         self._every = every
         self._window = burst * every
         self._full = 0
-        """When the whole burst is there again."""
+        """Time at which the whole burst is available again."""
 
     def earliest(self, now: int) -> int:
-        """When the next one may be; not after `now` if it may be at once."""
-        # A time far ahead was named before the clock was set back.
+        """Return the earliest time of the next event, which may be in the past."""
+        # A time this far ahead means that the clock was set back.
         if self._full > now + self._window + self._every:
             self._full = now
         return self._full - self._window + self._every

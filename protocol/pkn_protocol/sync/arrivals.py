@@ -1,4 +1,4 @@
-"""Records that came from a peer and are not stored: batches for the disk, and records of unknown devices."""
+"""Received records that wait to be stored, including those of unknown devices."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from pkn_protocol.sync.spreading import How
 from pkn_protocol.values import value_class
 
 STORED_AT_ONCE = 1024
-"""Records in a batch: its transaction's fsync is then a small part of the work."""
+"""Records in a batch, enough to make the fsync a small part of the work."""
 STORED_BYTES_AT_ONCE = 4 * 1024 * 1024
 MOST_BATCHES = 3
 """Batches of one connection in progress: one is decoded, one verified and one written."""
 MOST_ORPHANS = 64
-"""Records whose device is not known yet; standing records of their authors may be on their way."""
+"""Most records kept while their `device` record may still arrive."""
 MOST_STRAYS = 4096
 """Ids of further such records, which are fetched again when there is room."""
 
 
 @value_class
 class _Part:
-    """Blocks in the order in which they came. `ordered`: what comes after may need them."""
+    """Blocks in order of arrival. Later records may depend on an `ordered` part."""
 
     blocks: tuple[bytes, ...]
     how: How
@@ -32,8 +32,10 @@ class _Part:
 
 
 class Arrivals:
-    """One connection's queue for the disk. While a batch is stored the next gathers, so that a slow disk has
-    fewer transactions to do."""
+    """One connection's write queue.
+
+    The next batch grows during a write, so a slow disk gets fewer transactions.
+    """
 
     def __init__(self) -> None:
         self._ordered: deque[_Part] = deque()
@@ -49,9 +51,9 @@ class Arrivals:
             self.count += len(blocks)
 
     def next_batch(self, number: int, *, only_ordered: bool) -> tuple[bytes, ...] | None:
-        """Take the next batch, under that number; None while enough is in progress, or nothing waits.
+        """Start the next batch as `number`. Return None if enough are in progress or none waits.
 
-        `only_ordered`: records that the others may need are still on their way.
+        `only_ordered` holds other records back while their dependencies are being fetched.
         """
         if self._ordered:
             queue = self._ordered
@@ -81,13 +83,13 @@ class Arrivals:
             self.count -= len(part.blocks)
 
     def how(self, number: int) -> How:
-        """Tell how the records of a batch in progress came here."""
+        """Return how the records of a batch in progress arrived."""
         part = self._storing.get(number)
         return How.FETCHED if part is None else part.how
 
 
 class Orphans:
-    """One connection's records whose devices are not known yet: the blocks of some, and the ids of more."""
+    """One connection's records from unknown devices. Beyond MOST_ORPHANS only ids are kept."""
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, None] = {}
@@ -100,7 +102,7 @@ class Orphans:
         return bool(self._waiting)
 
     def add(self, blocks: Iterable[bytes]) -> bool:
-        """Keep records; tell whether one of them is new here."""
+        """Keep records, and tell whether any was not refused before."""
         new = [block for block in blocks if block not in self._given_up]
         for block in new:
             if len(self._waiting) < MOST_ORPHANS:
@@ -110,15 +112,17 @@ class Orphans:
         return bool(new)
 
     def try_again(self) -> tuple[bytes, ...]:
-        """Take the blocks out, since standing records have come. Strays come with the next comparison."""
+        """Take the blocks out for a retry after new standing records.
+
+        The next comparison finds the strays.
+        """
         again = (*self._waiting, *self._given_up)
         self._waiting.clear()
         self._strays.clear()
         return again
 
     def give_up(self) -> tuple[Cid, ...]:
-        """Take out the ids to refuse, as no record says whose their devices are. The blocks stay for a late
-        `device` record."""
+        """Take out the ids to refuse. The blocks stay for a late `device` record."""
         ids = (*map(dag_cbor_cid, self._waiting), *self._strays)
         room = MOST_ORPHANS - len(self._given_up)
         self._given_up.update(dict.fromkeys(tuple(self._waiting)[:room]))
@@ -127,7 +131,7 @@ class Orphans:
         return ids
 
     def now_held(self, records: Iterable[RecordFacts]) -> None:
-        """Forget records that any connection brought to disk."""
+        """Forget records that were stored from any connection."""
         for record in records:
             self._waiting.pop(record.block, None)
             self._given_up.pop(record.block, None)

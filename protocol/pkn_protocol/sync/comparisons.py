@@ -1,4 +1,4 @@
-"""When a connection compares, and what its comparisons need of the store (SPEC, Sync)."""
+"""Scheduling of a connection's comparisons and their store reads (SPEC, Sync)."""
 
 from __future__ import annotations
 
@@ -29,20 +29,20 @@ from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.values import value_class
 
 COMPARE_EVERY_MS = 60_000
-"""In step or not, the side that dialled looks this often: a push may have been left out."""
+"""The dialling side compares this often, since a push may have been dropped."""
 PATIENCE_MS = 30_000
-"""Without any sign of progress, after which a comparison is given up until the next is due."""
+"""A comparison without progress for this long is abandoned."""
 LEAST_INTERVAL_MS = 200
-"""Between two comparisons that this side begins; it doubles while they are answered with `stale`."""
+"""Least time between this side's comparisons. It doubles with each `stale` answer."""
 BURST = 10
 ONE_IN_MS = 2_000
-"""So many comparisons of each side at once, then one in so long: each may cost a look at all rows, and what
-makes one due comes from the peer. One more waits, and the newest takes the place of an older one."""
+"""Rate limit for each side's comparisons, since the peer triggers them and each may read all rows. Only the
+newest one over the limit waits."""
 STALE_OFTEN = 2
-"""Comparisons in a row over a want that one side does not know: a message that told it was lost."""
+"""This many stale comparisons in a row mean that a want message was lost."""
 MOST_AT_DISTANCE_MS = 2 * HOUR_MS
 MOST_HELD = 256
-"""Messages of a comparison that wait for the store; then nothing more of the peer should be read."""
+"""Most messages that wait for the store before reading from the peer pauses."""
 
 ComparisonMessage: TypeAlias = (
     m.Compare | m.Same | m.Stale | m.Rows | m.MoreIds | m.Lacks | m.MoreRows | m.Groups | m.Parts
@@ -55,7 +55,7 @@ _OF_RESPONDERS = (m.MoreRows, m.Groups, m.Parts)
 
 @dataclass(slots=True, eq=False)
 class _Run:
-    """A comparison under way. While the store is asked, or a thread computes, its messages are held."""
+    """A comparison in progress. Its messages wait during store reads and computations."""
 
     machine: Initiator | Responder
     query: RowsQuery
@@ -66,7 +66,7 @@ class _Run:
 
 @value_class
 class _Root:
-    """Rows are read for the root that is kept (`compare` None), or for one comparison of the other side."""
+    """A read of rows for the kept root, or for the peer's `compare` if given."""
 
     query: RowsQuery
     compare: m.Compare | None = None
@@ -79,7 +79,7 @@ class _ForRun:
 
 
 class Comparisons:
-    """One connection's comparisons: at most one that this side began, and one of the other side."""
+    """One connection's comparisons, at most one started by each side."""
 
     def __init__(self, meeting: Meeting, agreement: Agreement, out: Outbox) -> None:
         self._meeting = meeting
@@ -104,16 +104,16 @@ class Comparisons:
         self._stale = 0
         self._behind = 0
         self.want_was_lost = False
-        """Whether the other side seems not to know what is wanted here; the negotiation tells it again."""
+        """Whether the peer seems to have missed this side's want. The negotiation resends it."""
         self.results: list[Lacking | Ended] = []
-        """How comparisons ended; the download takes them."""
+        """Results of finished comparisons, for the download to take."""
 
     @property
     def is_full(self) -> bool:
         return any(run is not None and len(run.held) >= MOST_HELD for run in (self._own, self._other))
 
     def set_due(self, *, not_before: int = 0) -> None:
-        """Compare as soon as can be, and after `not_before`."""
+        """Compare as soon as possible after `not_before`."""
         self._due = True
         self._not_before = max(self._not_before, not_before)
 
@@ -122,7 +122,7 @@ class Comparisons:
         self._next_check = now + min(wait, COMPARE_EVERY_MS)
 
     def wants_changed(self) -> None:
-        """Something else is compared from now on."""
+        """Discard the kept root, since other rows are compared now."""
         self._root.forget()
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
@@ -141,11 +141,11 @@ class Comparisons:
         return min(times, default=None)
 
     def work(self, now: int) -> None:
-        """Give up what takes too long, and begin what is due."""
+        """Abandon a stalled comparison, and start those that are due."""
         if self._own is not None and now >= self._own.heard + PATIENCE_MS:
             self._own = None
             self._next_check = now + COMPARE_EVERY_MS
-        # A time far ahead was named before the clock was set back.
+        # A time this far ahead means that the clock was set back.
         if self._next_check is not None and not now < self._next_check <= now + COMPARE_EVERY_MS:
             self._due = True
         if self._compare_early is not None and now >= self._may_answer.earliest(now):
@@ -157,7 +157,7 @@ class Comparisons:
             self._not_before = earliest
             return
         if not self._agreement.ready:
-            # The other side has not said what it wants; its want sets this going again.
+            # Wait for the peer's want, whose arrival calls this again.
             return
         self._due = False
         self._may_begin.take(now)
@@ -170,13 +170,13 @@ class Comparisons:
             self._begin(root, now)
 
     def receive(self, message: ComparisonMessage, now: int) -> None:
-        """Raises ChannelError."""
+        """Handle a comparison message. Raises ChannelError."""
         if isinstance(message, m.Compare):
             self._on_compare(message, now)
             return
         run = self._other if isinstance(message, _OF_RESPONDERS) else self._own
         if run is None or message.number != run.machine.number:
-            # Of a comparison that was given up.
+            # The message belongs to an abandoned comparison.
             return
         run.heard = now
         if run.busy:
@@ -185,7 +185,7 @@ class Comparisons:
             self._do(run, run.machine.receive(message), now)
 
     def answered(self, number: int, answer: RowsRead | IdsRead | Computed, now: int) -> None:
-        """Raises ChannelError: the computing has shown a fault of the peer."""
+        """Handle the result of a read or computation. Raises ChannelError for the peer's fault."""
         job = self._jobs.pop(number, None)
         if isinstance(answer, Computed) and isinstance(answer.result, ChannelError):
             raise answer.result
@@ -224,13 +224,13 @@ class Comparisons:
     def _on_compare(self, compare: m.Compare, now: int) -> None:
         at = comparison_instant(now)
         if abs(compare.at - at) > MOST_AT_DISTANCE_MS:
-            # A wrong clock, here or there, is no fault of the protocol: the other side tries again later.
+            # A wrong clock is no protocol violation. The peer retries later.
             self._out.send(m.Stale(compare.number))
             return
         self._take_compare(compare, now)
 
     def _take_compare(self, compare: m.Compare, now: int) -> None:
-        # One at a time: a new comparison ends the one before.
+        # A new comparison ends the previous one.
         self._other = self._compare_waits = self._compare_early = None
         self._answer_at = self._may_answer.earliest(now)
         if now < self._answer_at:
@@ -248,7 +248,7 @@ class Comparisons:
             self._compare_waits = compare
             self._read_root(now)
         else:
-            # Clocks differ about the hour: a root for this once.
+            # The clocks disagree on the hour, so read a root for this comparison alone.
             self._read_rows(_Root(self._agreement.query(compare.at), compare))
 
     def _is_stale(self, compare: m.Compare) -> bool:
@@ -281,7 +281,7 @@ class Comparisons:
         self._reading_root = False
         root = self._root.read(job.query, roots)
         if root is None:
-            # What is compared has changed meanwhile, or only a part was asked for.
+            # The compared rows changed meanwhile, or only some were read.
             root = self._root.at(comparison_instant(now))
         if root is None:
             self._read_root(now)

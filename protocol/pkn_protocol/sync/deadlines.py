@@ -1,4 +1,4 @@
-"""Timers of many connections, of which the soonest is found at once."""
+"""A priority queue of connection timers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class Deadlines:
         self._heap: list[tuple[int, ConnectionId]] = []
 
     def set(self, conn: ConnectionId, time: int | None) -> None:
-        """Replace a connection's time; None: it waits for nothing."""
+        """Set a connection's deadline. None clears it."""
         if time is None:
             self._times.pop(conn, None)
         elif self._times.get(conn) != time:
@@ -31,7 +31,7 @@ class Deadlines:
         return self._heap[0][0] if self._heap else None
 
     def take_due(self, now: int) -> list[ConnectionId]:
-        """Take out the connections whose time has come."""
+        """Remove and return the connections that are due."""
         due = []
         while (time := self.soonest()) is not None and time <= now:
             conn = self._heap[0][1]

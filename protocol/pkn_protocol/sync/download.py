@@ -1,4 +1,4 @@
-"""Records on their way here: fetched after a comparison or pushed, stored, or refused (SPEC, Sync)."""
+"""Fetching, storing and refusing a peer's records (SPEC, Sync)."""
 
 from __future__ import annotations
 
@@ -20,29 +20,32 @@ from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.sync.wants import BELOW_FLOOR
 
 MOST_UNSTORED = 4096
-"""Records of one peer that were asked for or have come, and are not on disk: the batches in
-progress, and the next one."""
+"""Most requested or received records of one peer that are not on disk. It covers the batches in progress and
+the next one."""
 PASSED_OVER_MS = 1000
-"""Time until the next comparison shows whether other connections brought what was left to them; doubled while
-they did not."""
+"""Delay before checking that other connections delivered the records left to them. It doubles while they have
+not."""
 MOST_FRUITLESS = 6
-"""Doublings: about a minute, when the claims of others have ended."""
+"""Doublings that reach about a minute, when other claims expire."""
 NOT_STORED_MS = 5000
-"""Time until a failed write is tried again, as when the disk was full; doubled each time."""
+"""Delay before retrying a failed write, as on a full disk. It doubles each time."""
 MOST_NOT_STORED_MS = 60_000
 UNKNOWN_DEVICE = "its device is not known"
 _REASON_CHARS = 200
 
 
 class Download:
-    """One connection's. A round begins when a comparison has ended, and is over when all that the comparison
-    found missing was fetched or left to other connections, and everything is stored."""
+    """One connection's incoming records.
+
+    A round starts after a comparison. It ends when each missing record is stored or left to another
+    connection.
+    """
 
     def __init__(
         self, meeting: Meeting, shared: Shared, agreement: Agreement, comparisons: Comparisons, out: Outbox
     ) -> None:
         self.records = 0
-        """Records that came from the peer."""
+        """Number of records received."""
         self._meeting = meeting
         self._shared = shared
         self._agreement = agreement
@@ -66,7 +69,7 @@ class Download:
 
     @property
     def is_busy(self) -> bool:
-        """Whether records are on their way from the peer to the disk."""
+        """Whether records are being fetched or stored."""
         return not self._queue.idle or self._arrivals.count > 0
 
     @property
@@ -74,7 +77,7 @@ class Download:
         return self._queue.progress
 
     def start(self) -> None:
-        """Store the peer's `device` record, without which no other record of the peer can be checked."""
+        """Store the peer's `device` record, which is needed to check its other records."""
         self._arrivals.put([self._meeting.device_block], How.FETCHED, ordered=True)
 
     def end(self) -> None:
@@ -82,7 +85,7 @@ class Download:
 
     def pushed(self, push: m.Push) -> AuthorId | None:
         """Take a push, and return its author; None if the author is not wanted."""
-        # Known by its author's hash before anything is decoded: what is not wanted costs nothing.
+        # Check the author's hash first, so that unwanted records cost no decoding.
         author = self._agreement.author_of(push.author)
         if author is not None:
             self.records += len(push.blocks)
@@ -99,11 +102,11 @@ class Download:
         self._queue.failed(number)
 
     def how(self, number: int) -> How:
-        """Tell how the records of a batch in progress came here."""
+        """Return how the records of a batch in progress arrived."""
         return self._arrivals.how(number)
 
     def stored(self, number: int, outcome: Stored) -> bool:
-        """Take what became of a batch; tell whether the peer's device is known since this one."""
+        """Handle a batch's outcome, and tell whether it made the peer's device known."""
         self._arrivals.stored(number)
         self._store_again = NOT_STORED_MS
         is_first, self._device_is_stored = not self._device_is_stored, True
@@ -148,7 +151,7 @@ class Download:
         return min((time for time in times if time is not None), default=None)
 
     def work(self, now: int) -> None:
-        """Go on with the round: take results of comparisons, store, fetch, and end it."""
+        """Advance the round by taking results, storing and fetching."""
         self._take_results()
         self._store_next()
         self._fetch_next(now)
@@ -188,7 +191,7 @@ class Download:
         self._rounds += 1
         is_complete = not (queue.passed_over or queue.was_asked)
         if self._orphans.waits and self._rounds >= self._refuse_orphans_after and is_complete:
-            # All that the peer has was fetched, and no record says whose these devices are.
+            # All the peer's records were fetched, and none names the owners of these devices.
             self._refuse(self._orphans.give_up(), UNKNOWN_DEVICE)
         if self._compare_again:
             self._compare_again = False
@@ -209,7 +212,7 @@ class Download:
         if not self._orphans.add(blocks):
             return
         if not waited:
-            # A comparison in progress may have been made before the device was known there.
+            # The current round may have started before the peer knew the device.
             self._refuse_orphans_after = self._rounds + (2 if self._in_round else 1)
         # Their devices are standing records, which a comparison finds.
         self._comparisons.set_due()

@@ -20,8 +20,10 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Send:
-    """A message to the peer. If the peer reads slowly, the owner may leave a `droppable` one out, and then
-    calls `SyncNode.dropped`."""
+    """A message to the peer.
+
+    For a slow peer the owner may skip a `droppable` one, and then calls `SyncNode.dropped`.
+    """
 
     conn: ConnectionId
     message: m.Message
@@ -30,7 +32,7 @@ class Send:
 
 @value_class
 class Request:
-    """A request to the peer. Each reply is an answer, or `RequestFailed` if the last one does not come."""
+    """A request to the peer. Each reply is an answer, and `RequestFailed` replaces a missing last one."""
 
     conn: ConnectionId
     number: int
@@ -39,7 +41,7 @@ class Request:
 
 @value_class
 class Reply:
-    """A reply to the peer's request of that number; the last one says that there are no more."""
+    """A reply to the peer's request `number`. The last reply has `more` unset."""
 
     conn: ConnectionId
     number: int
@@ -75,8 +77,7 @@ class ReadRows:
 
 @value_class
 class ReadIds:
-    """Rows whose ids are to be read, newest first; answered with `IdsRead`. Rows outside the query have
-    none."""
+    """A read of the ids in rows, newest first; answered with `IdsRead`. Rows outside the query have none."""
 
     conn: ConnectionId
     number: int
@@ -86,7 +87,7 @@ class ReadIds:
 
 @value_class
 class Compute:
-    """Up to 0.1 s of pure computing, in a thread or at once; answered with what `run` returns."""
+    """Up to 0.1 s of pure computation, in a thread or inline; answered with the result of `run`."""
 
     conn: ConnectionId
     number: int
@@ -94,7 +95,7 @@ class Compute:
     """Raises ChannelError: the peer is at fault."""
 
     def run(self) -> Computed:
-        """Do the work."""
+        """Do the work, and return a peer's fault as its result."""
         try:
             return Computed(self.work())
         except ChannelError as fault:
@@ -103,8 +104,10 @@ class Compute:
 
 @value_class
 class ReadRecords:
-    """Records for the peer, in the scopes that it may see; answered with `RecordsRead`. `devices`: with the
-    `device` records of the authors."""
+    """A read of records in the peer's scopes; answered with `RecordsRead`.
+
+    `devices` adds the authors' `device` records.
+    """
 
     conn: ConnectionId
     number: int
@@ -116,7 +119,7 @@ class ReadRecords:
 
 @value_class
 class Place:
-    """Records whose rows are to be looked up; answered with `Placed`."""
+    """A lookup of the rows of records; answered with `Placed`."""
 
     conn: ConnectionId
     number: int
@@ -135,7 +138,7 @@ class LookUpShorts:
 
 @value_class
 class ReadGrants:
-    """Own grants that are meant for this peer; answered with `GrantsRead`."""
+    """A read of the user's grants for this peer; answered with `GrantsRead`."""
 
     conn: ConnectionId
     number: int
@@ -143,8 +146,10 @@ class ReadGrants:
 
 @value_class
 class OpenGrants:
-    """Grants that the peer gave; answered with `GrantsOpened`, after `SyncNode.circles_changed` if a key was
-    new."""
+    """Grants from the peer; answered with `GrantsOpened`.
+
+    For a new key, call `SyncNode.circles_changed` first.
+    """
 
     conn: ConnectionId
     number: int
@@ -153,7 +158,7 @@ class OpenGrants:
 
 @value_class
 class InStep:
-    """Both sides hold the same, or all that was missing here has been stored."""
+    """Both sides hold the same records, or this side has stored all that it missed."""
 
     conn: ConnectionId
 
@@ -198,7 +203,7 @@ class Computed:
 
 @value_class
 class RecordsRead:
-    """Blocks that the peer may have. `missing`: whole ids that are not held, or not for this peer."""
+    """Blocks that the peer may have. `missing` lists full ids that are absent or not for this peer."""
 
     blocks: Sequence[bytes]
     missing: Sequence[Cid] = ()
@@ -206,14 +211,14 @@ class RecordsRead:
 
 @value_class
 class Placed:
-    """Rows of the records that are held and travel."""
+    """Rows of the held records that take part in sync."""
 
     rows: Mapping[Cid, RowName]
 
 
 @value_class
 class LookedUp:
-    """Short ids of an author that were `asked` for, and those of them that are held."""
+    """An author's short ids that were `asked` for, and the `held` ones among them."""
 
     author: AuthorId
     asked: tuple[ShortId, ...]
@@ -229,7 +234,7 @@ class GrantsRead:
 
 @value_class
 class GrantsOpened:
-    """Keys that were in the grants are known now."""
+    """The keys in the grants are now known."""
 
 
 Answer: TypeAlias = (

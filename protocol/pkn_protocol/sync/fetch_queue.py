@@ -1,4 +1,4 @@
-"""What is lacking, fetched in order and in bounded portions, several requests at a time (SPEC, Sync)."""
+"""Ordered, bounded and pipelined fetching of missing records (SPEC, Sync)."""
 
 from __future__ import annotations
 
@@ -14,44 +14,42 @@ from pkn_protocol.records.ids import CID_BYTES, AuthorId, Cid, ShortId, short_id
 from pkn_protocol.sync.facts import Progress
 
 MOST_REQUESTS = 4
-"""Fetches of one connection that are under way: while one is answered the next are on their way there, and
-while one is verified the next arrives. A channel bears 32 requests of all kinds."""
+"""Concurrent fetches per connection, so that transfer and verification overlap. A channel allows 32 requests
+of all kinds."""
 PATIENCE_MS = 30_000
-"""For a reply to a fetch."""
+"""Timeout for a reply to a fetch."""
 CLAIM_MS = 60_000
-"""A record that was asked of one peer is not asked of another for so long: more than a request may take,
-little enough that what a peer promised and did not give is had elsewhere."""
+"""Time in which a record requested from one peer is not requested from another. It outlasts a request, but
+expires so that a peer cannot withhold a record."""
 
 COME_MS = 60_000
 MOST_COME = 16_384
-"""Records that came lately, and need not be fetched though a comparison before found them lacking."""
+"""Recently received records are not fetched, even if an earlier comparison found them missing."""
 
 ASKED_MS = 2_000
 MOST_ASKED = 4096
-"""Records that neighbours were asked for by announced ids, and that are about to come: for so long they are
-not fetched, though a comparison found them lacking. The time runs from the first question, and not again
-within `CLAIM_MS`: else whoever announces a record ever again without giving it would keep all others from
-giving it."""
+"""Records requested by a graft are not fetched for ASKED_MS. The time starts at the first request and does
+not restart within `CLAIM_MS`. Otherwise repeated empty announcements could block a record for ever."""
 
 Name: TypeAlias = tuple[AuthorId, bytes]
 """A record by its author and short id, or whole id."""
 
 
 class Claims:
-    """Which records are on their way to this node, over whichever connection."""
+    """Records in transit to this node, over all connections."""
 
     def __init__(self) -> None:
-        # In the order in which they end.
+        # In order of expiry.
         self._until: OrderedDict[Name, int] = OrderedDict()
         self._come: OrderedDict[Name, int] = OrderedDict()
         self._asked: OrderedDict[Name, int] = OrderedDict()
 
     def is_claimed(self, name: Name, now: int) -> bool:
-        """Whether it is on its way already."""
+        """Tell whether a record is being fetched."""
         return self._until.get(name, 0) > now
 
     def came(self, records: Iterable[tuple[AuthorId, Cid]], now: int) -> None:
-        """Records are on disk, whoever brought them."""
+        """Note records that were stored from any connection."""
         for author, cid in records:
             self._come[(author, short_id(cid))] = now + COME_MS
         while self._come:
@@ -61,24 +59,24 @@ class Claims:
             del self._come[name]
 
     def has_come(self, name: Name, now: int) -> bool:
-        """Whether it has come since a comparison may have missed it."""
+        """Tell whether a record arrived recently, perhaps after a comparison."""
         return self._come.get(_by_short(name), 0) > now
 
     def asked(self, author: AuthorId, shorts: Iterable[ShortId], now: int) -> None:
-        """A neighbour that announced them was asked for these."""
+        """Note records requested from a neighbour that announced them."""
         while self._asked and next(iter(self._asked.values())) + CLAIM_MS <= now:
             self._asked.popitem(last=False)
         for short in shorts:
-            # Where there are too many to remember, more are fetched than need be: never fewer.
+            # An overflow causes extra fetches, never missed ones.
             if len(self._asked) < MOST_ASKED:
                 self._asked.setdefault((author, short), now)
 
     def is_asked(self, name: Name, now: int) -> bool:
-        """Whether it is about to come, though nobody fetches it."""
+        """Tell whether a graft is about to bring a record."""
         return bool(self._asked) and self._asked.get(_by_short(name), now - ASKED_MS) + ASKED_MS > now
 
     def claim(self, name: Name, now: int) -> bool:
-        """False: it is on its way already."""
+        """Claim a record. Return False if it is already claimed."""
         while self._until:
             oldest = next(iter(self._until))
             if self._until[oldest] > now:
@@ -90,13 +88,13 @@ class Claims:
         return True
 
     def forget(self, authors: Collection[AuthorId]) -> None:
-        """What came of these is not kept any more: wanted again, it is to be fetched again."""
+        """Forget these authors' deleted records, so that they can be fetched again."""
         if authors:
             self._come.clear()
             self._until = OrderedDict(one for one in self._until.items() if one[0][0] not in authors)
 
     def clear(self) -> None:
-        """Nothing is sure to be on its way."""
+        """Drop all claims."""
         self._until.clear()
         self._asked.clear()
 
@@ -128,7 +126,7 @@ class _UnderWay:
 
 
 class FetchQueue:
-    """One connection's queue of lacking records, and its requests."""
+    """One connection's missing records and open requests."""
 
     def __init__(self, claims: Claims) -> None:
         self._claims = claims
@@ -136,14 +134,14 @@ class FetchQueue:
         self._queued = 0
         self._under_way: dict[int, _UnderWay] = {}
         self._answered: deque[Name] = deque(maxlen=MOST_COME)
-        """The newest claims of requests that were answered. Their records may still miss the disk."""
+        """The newest claims of answered requests. Their records may still fail to be stored."""
         self._come = 0
         self.came = 0
-        """Records that came since a comparison said what is lacking."""
+        """Records received since the last comparison."""
         self.passed_over = False
-        """Whether something is left to another connection; whether it came is for a comparison to say."""
+        """Whether a record was left to another connection. A comparison must check that it arrived."""
         self.was_asked = False
-        """The same of what a neighbour was asked for by its announced id."""
+        """Whether a record was left to a graft."""
 
     @property
     def idle(self) -> bool:
@@ -151,17 +149,17 @@ class FetchQueue:
 
     @property
     def standing_under_way(self) -> bool:
-        """Whether standing records are still to come, without which others may say nothing."""
+        """Whether standing records, which others may depend on, are being fetched."""
         return any(one.standing for one in self._under_way.values())
 
     @property
     def requested(self) -> int:
-        """Records that are asked for and have not come."""
+        """Number of records requested but not received."""
         return sum(max(0, len(one.names) - one.blocks) for one in self._under_way.values())
 
     @property
     def progress(self) -> Progress:
-        """Since the last `end_round`."""
+        """Progress since the last `end_round`."""
         return Progress(self._come, self._come + self._queued + self.requested)
 
     def deadline(self) -> int | None:
@@ -173,9 +171,9 @@ class FetchQueue:
         author_of: Callable[[bytes], AuthorId | None],
         distances: Mapping[AuthorId, int],
     ) -> None:
-        """What a comparison found; it takes the place of what an earlier one did.
+        """Replace the queue with a comparison's result.
 
-        Standing records come first, then the nearest authors, of each the newest first.
+        Standing records come first, then the nearest authors, newest records first.
         """
         self.came = 0
         found: list[tuple[tuple[bool, int, int], _Wanted]] = []
@@ -191,7 +189,7 @@ class FetchQueue:
         self._queued = sum(len(entry.names) for entry in self._queue)
 
     def next_fetch(self, number: int, now: int, most: int) -> Fetch | None:
-        """The next request, of at most `most` records; None while enough is under way, or nothing is left."""
+        """Return a request for up to `most` records, or None if enough are open or none is needed."""
         if len(self._under_way) >= MOST_REQUESTS or most <= 0:
             return None
         ids: list[Cid] = []
@@ -210,7 +208,7 @@ class FetchQueue:
         return Fetch(tuple(ids), shorts=tuple(ShortIds(a, tuple(found)) for a, found in shorts.items()))
 
     def replied(self, number: int, blocks: int, now: int, *, more: bool) -> bool | None:
-        """So many blocks came; whether they are standing records. None: nothing was asked by that number."""
+        """Count a reply's blocks, and tell whether they are standing. Return None for an unknown request."""
         request = self._under_way.get(number)
         if request is None:
             return None
@@ -224,7 +222,7 @@ class FetchQueue:
         return request.standing
 
     def failed(self, number: int) -> bool:
-        """It will not be answered; another connection may ask for it. False: it was not under way."""
+        """Release a failed request's claims. Return False if it was not open."""
         request = self._under_way.pop(number, None)
         if request is None:
             return False
@@ -236,14 +234,14 @@ class FetchQueue:
         return [number for number, one in self._under_way.items() if one.until <= now]
 
     def end_round(self) -> None:
-        """All that came is stored. What was not given, or not kept, may be asked of others."""
+        """End a round whose records are stored. Other peers may be asked for the rest."""
         self._claims.release(self._answered)
         self._answered.clear()
         self._come = 0
         self.passed_over = self.was_asked = False
 
     def end(self) -> None:
-        """The connection is gone, and with it the records that waited for the disk."""
+        """Release all claims, since the connection and its unstored records are gone."""
         for number in list(self._under_way):
             self.failed(number)
         self._queue.clear()
@@ -251,7 +249,7 @@ class FetchQueue:
         self.end_round()
 
     def _take(self, most: int, standing: bool, now: int) -> Iterator[tuple[_Wanted, ShortId | Cid]]:
-        # Standing records are asked for apart: others are stored only when devices are known.
+        # Request standing records separately, since storing the others needs their devices.
         while most and self._queue and self._queue[0].standing is standing:
             entry = self._queue[0]
             if entry.at == len(entry.names):

@@ -1,8 +1,8 @@
-"""A connection's root, kept up to date with the store without reading it (SPEC, Sync).
+"""A connection's root, updated without reading the store (SPEC, Sync).
 
-Most authors are even: their rows are compared as they stand in the store, so that a change of a row is one
-subtraction and one addition. The others (with a floor, with records that are expired, ahead or refused by
-one side) have a root of their own each; when one of their rows changes it is read anew, and only it.
+Most authors are even. Their rows are compared as stored, so a change is one subtraction and one addition. Odd
+authors have a floor, or expired, future or refused records. Each has a separate root, which is read again
+when one of its rows changes.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from pkn_protocol.sync.facts import PUBLIC_SCOPE, RowChange, RowsQuery, RowsRead
 from pkn_protocol.values import value_class
 
 MOST_LATE_CHANGES = 10_000
-"""Changes of rows that come while they are read, and are kept; after more of them all is read again."""
+"""Most row changes buffered during a read. More cause a full reread."""
 
 
 class KeptRoot:
-    """Knows nothing until the first `read`. Changes come in the order of their versions."""
+    """A cached root, empty until the first `read`. Changes must arrive in version order."""
 
     def __init__(self) -> None:
         self._whole: ConnectionRoot | None = None
@@ -33,18 +33,18 @@ class KeptRoot:
         self._late_count = 0
 
     def at(self, instant: int) -> ConnectionRoot | None:
-        """The root at an instant; None while something is to be read. Take its digest at once."""
+        """Return the root at an instant, or None if it needs a read. Take its digest at once."""
         if self._whole is None or self._whole.at != instant or self._spoilt:
             return None
         return self._whole
 
     def forget(self) -> None:
-        """Something else is compared from now on; an answer that is under way is of no use."""
+        """Discard the root and any read in progress."""
         self._whole, self._odd, self._spoilt = None, {}, set()
         self._asked, self._late, self._late_count = None, [], 0
 
     def ask(self, everything: RowsQuery) -> RowsQuery:
-        """What is to be read so that the root is known at the instant of `everything`."""
+        """Return the part of `everything` that must be read to know the root."""
         query = everything
         if self._whole is not None and self._whole.at == everything.at:
             spoilt = {a: everything.authors[a] for a in self._spoilt if a in everything.authors}
@@ -56,10 +56,9 @@ class KeptRoot:
         return query
 
     def read(self, query: RowsQuery, roots: RootsRead) -> ConnectionRoot | None:
-        """Take an answer in; the root over all rows, or None where it says less than that.
+        """Apply a read. Return the root over all rows, or None if it is still incomplete.
 
-        An answer to the question for all rows serves once even where it cannot be kept, because its version
-        is not known or too much has changed since.
+        A full read is returned even if an unknown version or too many changes prevent caching it.
         """
         if query is not self._asked:
             return None
@@ -91,7 +90,7 @@ class KeptRoot:
         return self.at(query.at)
 
     def change(self, changes: Sequence[RowChange], version: int) -> None:
-        """Rows changed in the store, some of them perhaps such as this connection compares."""
+        """Apply the row changes that concern this connection."""
         if self._asked is not None and self._late_count <= MOST_LATE_CHANGES:
             self._late.append((changes, version))
             self._late_count += len(changes)
@@ -110,7 +109,7 @@ class KeptRoot:
             elif change.even:
                 self._whole.replace_row((scope, compared.pair.hash(author), period), change.old, change.new)
             else:
-                # Its other rows are in the common root, from which they cannot be taken unread.
+                # The author's other rows cannot be subtracted from the common root without a read.
                 self.forget()
                 return
 
@@ -124,7 +123,7 @@ class KeptRoot:
 
 @value_class
 class RootsRead:
-    """What an answer of the store comes to: the common root, and those of the odd authors."""
+    """The common root and the odd authors' roots, computed from a read."""
 
     even: ConnectionRoot
     odd: Mapping[AuthorId, ConnectionRoot]
@@ -132,7 +131,7 @@ class RootsRead:
 
 
 def roots_read(query: RowsQuery, answer: RowsRead, *, whole: bool) -> RootsRead:
-    """Up to 0.1 s of computing for 10,000 authors. `whole`: all rows were asked for."""
+    """Compute roots, in up to 0.1 s for 10,000 authors. `whole` means that all rows were read."""
     if whole:
         odd = {a for a, floor in query.authors.items() if floor is not None} | answer.uneven
         odd |= {name.author for name in query.refused}

@@ -1,4 +1,4 @@
-"""Messages by which two sides come to their agreement: wants and proofs of circles, said again if lost."""
+"""Exchange of wants and circle proofs, with retransmission."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.wants import Wanted
 
 TELL_AGAIN_MS = 10_000
-"""Between two times that the whole want is told, since the other side seems not to know it."""
+"""Least time between retransmissions of the whole want."""
 PROVE_EVERY_MS = 300_000
-"""Proofs are shown again so often: a lost one would leave a circle out of what is compared, unseen."""
+"""Proofs are resent this often, since a lost one would silently exclude a circle from sync."""
 WANT_PATIENCE_MS = 30_000
-"""For the other side's first want; without it nothing can be compared."""
+"""Timeout for the peer's first want, which every comparison needs."""
 
 
 @dataclass(slots=True)
@@ -33,7 +33,7 @@ class Shared:
     _near: tuple[Horizon, Wanted] | None = None
 
     def wanted_from(self, author: AuthorId) -> Wanted:
-        """Return what is wanted of a peer; one mapping for all peers of whom everybody is wanted."""
+        """Return the authors wanted from a peer. Near peers outside open circles share one mapping."""
         horizon = self.horizon
         in_circle = any(one.open and one.may_include(author) for one in self.circles.values())
         if in_circle or author not in horizon.distances or author in horizon.blocked:
@@ -44,7 +44,7 @@ class Shared:
 
 
 class Negotiation:
-    """One connection's. Each change of the agreement makes a comparison due."""
+    """One connection's negotiation. Each change of the agreement triggers a comparison."""
 
     def __init__(
         self, meeting: Meeting, shared: Shared, agreement: Agreement, comparisons: Comparisons, out: Outbox
@@ -59,7 +59,7 @@ class Negotiation:
         self._prove_at: int | None = None
 
     def start(self, now: int) -> None:
-        """Show this side's circles, and tell what it wants."""
+        """Send this side's proofs and want."""
         self._want_until = now + WANT_PATIENCE_MS
         self._prove(now)
         self._tell_wants()
@@ -72,7 +72,7 @@ class Negotiation:
                 self._comparisons.set_due()
 
     def heard_circles(self, proofs: CirclesShown) -> bool:
-        """Take the other side's proofs; whether one proves a circle that was not proven before."""
+        """Take the peer's proofs, and tell whether they prove a new circle."""
         self._agreement.shown(proofs)
         return self._verify()
 
@@ -92,14 +92,14 @@ class Negotiation:
         self.horizon_changed()
 
     def work(self, now: int) -> None:
-        """Say again what was lost, or may have been."""
+        """Resend wants and proofs that may be lost."""
         if self._comparisons.want_was_lost and now >= self._tell_again_at:
             self._comparisons.want_was_lost = False
             self._tell_again_at = now + TELL_AGAIN_MS
             for message in self._agreement.tell_again():
                 self._out.send(message)
             self._comparisons.wants_changed()
-        # A time far ahead was named before the clock was set back.
+        # A time this far ahead means that the clock was set back.
         if self._prove_at is not None and not now < self._prove_at <= now + PROVE_EVERY_MS:
             self._prove_at = now + PROVE_EVERY_MS
             self._prove(now, again=True)

@@ -1,7 +1,7 @@
-"""All connections of one node, without I/O: the machine that the daemon and the simulation both run.
+"""The sans-I/O state machine for all connections of a node, run by daemon and simulation.
 
-Every input takes the time (ms since 1970) and returns effects, which the owner carries out in their order. An
-input for a connection that is gone does nothing.
+Each input takes the time (ms since 1970) and returns effects for the owner to carry out in order. Inputs for
+closed connections are ignored.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from pkn_protocol.sync.spreading import (
 
 
 class SyncNode:
-    """`spreading` decides to which connections a new record is offered."""
+    """The sync state of a node. `spreading` chooses who is offered new records."""
 
     def __init__(self, horizon: Horizon, circles: Circles, *, spreading: Spreading) -> None:
         self._shared = Shared(horizon, circles)
@@ -47,12 +47,12 @@ class SyncNode:
         self._spreading = spreading
         self._spreading.attach(_Neighbours(self._sessions, self._shared))
         self._wake: int | None = None
-        # Most inputs concern one connection of many: the others are not asked each time.
+        # Most inputs concern one connection, so only touched ones are polled.
         self._touched: dict[ConnectionId, None] = {}
         self._deadlines = Deadlines()
 
     def connected(self, conn: ConnectionId, meeting: Meeting, now: int) -> list[Effect]:
-        """Take on an authenticated connection."""
+        """Add an authenticated connection."""
         self._sessions[conn] = Session(conn, meeting, self._shared)
         return self._with(conn, now, lambda session: session.start(now))
 
@@ -65,7 +65,7 @@ class SyncNode:
             if session.joined:
                 self._spread(self._spreading.left(conn, now), now)
             if was_bringing:
-                # The others have left these records to it, or wait to hear of them from here.
+                # Other connections left these records to this one, or wait for their announcement.
                 return self._with_all(now, lambda other: other.compare(now))
         return self._effects(now)
 
@@ -98,14 +98,16 @@ class SyncNode:
         return self._with(conn, now, lambda session: session.answered(number, answer, now))
 
     def published(self, records: Sequence[RecordFacts], now: int) -> list[Effect]:
-        """Offer records that were written here and are on disk; grants go another way."""
+        """Offer the user's newly stored records. Grants are sent separately."""
         if records:
             self._spread(self._spreading.fresh(records, None, How.PUBLISHED, now), now)
         return self._effects(now)
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
-        """Take note of a commit that changed rows, before anything else is said of it. `version` counts these
-        commits."""
+        """Note a commit that changed rows, before any other input about it.
+
+        `version` counts these commits.
+        """
         for session in self._sessions.values():
             session.rows_changed(changes, version)
 
@@ -127,7 +129,7 @@ class SyncNode:
         return self._with_all(now, lambda session: session.grants_due())
 
     def device_removed(self, authors: Collection[AuthorId], now: int) -> list[Effect]:
-        """Compare with everybody: records that a thief retracted, or that were refused, may be valid now."""
+        """Compare with all peers, since refused records and those that a thief retracted may be valid now."""
         self._shared.claims.forget(authors)
         return self._with_all(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
@@ -136,7 +138,7 @@ class SyncNode:
         return self._with(conn, now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def timer(self, now: int) -> list[Effect]:
-        """Do what is due at the time that `WakeAt` named."""
+        """Handle the deadlines behind the last `WakeAt`."""
         self._wake = None
         for conn in self._deadlines.take_due(now):
             if (session := self._touch(conn)) is not None:
@@ -147,31 +149,31 @@ class SyncNode:
         return self._effects(now)
 
     def is_full(self, conn: ConnectionId) -> bool:
-        """Whether the peer should not be read from for now."""
+        """Tell whether reading from the peer should pause."""
         session = _open(self._sessions, conn)
         return session is not None and session.is_full
 
     def may_see(self, conn: ConnectionId, scope: bytes) -> bool:
-        """Whether the peer may have records and blocks of a scope."""
+        """Tell whether the peer may have records and blocks of a scope."""
         session = _open(self._sessions, conn)
         return session is not None and session.may_see(scope)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
-        """Whether an author's records are exchanged with the peer."""
+        """Tell whether an author's records are exchanged with the peer."""
         session = _open(self._sessions, conn)
         return session is not None and session.brings(author)
 
     def progress(self, conn: ConnectionId | None = None) -> Progress:
-        """How far the fetching is, over one connection or over all."""
+        """Return the fetch progress of one connection, or of all."""
         sessions = self._sessions.values() if conn is None else [self._sessions[conn]]
         return sum((session.progress for session in sessions), Progress())
 
     def counts(self, conn: ConnectionId) -> tuple[int, int]:
-        """Records that came in and went out over a connection."""
+        """Return the numbers of records received and sent."""
         return self._sessions[conn].counts
 
     def _touch(self, conn: ConnectionId) -> Session | None:
-        """An open connection, which may have something to say or to wait for after this."""
+        """Return an open session, and mark it to be polled for effects and deadlines."""
         self._touched[conn] = None
         return _open(self._sessions, conn)
 
@@ -182,7 +184,7 @@ class SyncNode:
         return self._effects(now)
 
     def _do(self, session: Session, act: Callable[[Session], None]) -> None:
-        """Do something with a connection; a fault of the peer ends it."""
+        """Act on a session, and close it on a fault of the peer."""
         self._touched[session.conn] = None
         try:
             act(session)
@@ -205,12 +207,12 @@ class SyncNode:
             self._spread(spreads, now)
 
     def _spread_stored(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
-        """Tell all connections, and the broadcast, what a batch brought."""
+        """Report a stored batch to all sessions and the broadcast."""
         session = self._sessions.get(conn)
         how = How.FETCHED if session is None else session.how(number)
         near, circles = self._shared.horizon.distances, self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
-        # Records of strangers are kept apart: they are not passed on.
+        # Records of strangers are not relayed.
         relayed = [
             record
             for record in outcome.added
@@ -260,7 +262,7 @@ class SyncNode:
 
 
 class _Neighbours:
-    """Answers to the questions of the broadcast about connections."""
+    """The broadcast's view of the connections."""
 
     def __init__(self, sessions: dict[ConnectionId, Session], shared: Shared) -> None:
         self._sessions = sessions

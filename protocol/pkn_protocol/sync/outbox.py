@@ -1,4 +1,4 @@
-"""Effects of one connection, in the order in which they are to be carried out."""
+"""The ordered effects of one connection."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pkn_protocol.sync.facts import ConnectionId
 
 
 class Outbox:
-    """All parts of a session put their effects here; the node takes them out after each input."""
+    """A queue that all parts of a session fill, and the node drains after each input."""
 
     def __init__(self, conn: ConnectionId) -> None:
         self.conn = conn
@@ -20,7 +20,7 @@ class Outbox:
         self._numbers = count(1)
 
     def number(self) -> int:
-        """A new number for an effect that has an answer."""
+        """Return a new number for an effect that has an answer."""
         return next(self._numbers)
 
     def put(self, effect: Effect) -> None:

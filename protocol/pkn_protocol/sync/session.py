@@ -1,28 +1,26 @@
 """One connection's synchronisation, without I/O (SPEC, Sync).
 
-Two peers that have met before mostly hold the same records. A session finds out what differs, at a cost
-that follows the differences, and then keeps both sides equal. It goes through these states:
+Peers that have met before mostly hold the same records. A session finds the differences at a cost
+proportional to their number, and then keeps both sides equal. It has four phases.
 
-1. **Negotiating** (`negotiation`, `agreement`). Each side shows which circles it belongs to (`circles`) and
-   tells which authors it wants (`want`). Both compare only the authors that both want, in public and in the
-   circles that both have proven. Whenever people or circles change, the side concerned says so, and a
-   comparison follows.
-2. **Comparing** (`comparisons`). The side that dialled sends a hash over all these records (`compare`). If
-   the other side has the same hash, it answers `same`: two messages, and no disk is read. If not, the two
-   exchange codes of their months, and then of the ids in the months that differ, until each side knows what
-   it lacks. If wants have changed meanwhile, the answer is `stale`, and the comparison begins again.
-3. **Fetching and storing** (`download`). Each side asks for what it lacks (`fetch`, `records`). Records
-   that say whose a device is come first, as the others cannot be checked without them. Records that a side
-   does not accept are named to the other (`refused`), and both leave them out of later comparisons;
-   otherwise they would differ for ever.
-4. **In step.** When all is stored, the session reports `InStep`. New records now come as pushes, as the
-   broadcast decides (`spreading`). A push may be lost, so the dialling side compares once a minute, and a
-   session goes back to 2 whenever it has a reason to doubt.
+1. **Negotiating** (`negotiation`, `agreement`). Each side proves its circles (`circles`) and names the
+authors that it wants (`want`). They compare the authors that both want, in public and in circles that both
+have proven. Each later change is sent too, and triggers a comparison.
 
-The states overlap: pushes come at any time, and either side may compare while the other still fetches. So
-there is no variable for the state. Each part knows what it waits for, and `_go_on` lets all parts do what
-has become possible after every input. Any message may be lost with a slow peer's queue; no part relies on
-one that it does not repeat.
+2. **Comparing** (`comparisons`). The dialling side sends a hash over these records (`compare`). An equal hash
+gets `same`, without a disk read. Otherwise the sides exchange codes of their months, then of the ids in
+differing months. If wants changed meanwhile, the answer is `stale` and the comparison restarts.
+
+3. **Fetching and storing** (`download`). Each side requests its missing records (`fetch`, `records`). Device
+records come first, since checking the others needs them. Both sides exclude rejected records (`refused`) from
+later comparisons, which would otherwise differ for ever.
+
+4. **In step.** The session reports `InStep`, and new records arrive as pushes (`spreading`). Pushes may be
+lost, so the dialling side compares once a minute. Any doubt also triggers a comparison.
+
+The phases overlap, so there is no state variable. Each part tracks what it waits for, and `_go_on` advances
+all parts after each input. A slow peer's queue may lose any message, so each part repeats those that it
+relies on.
 """
 
 from __future__ import annotations
@@ -51,21 +49,23 @@ from pkn_protocol.sync.spreading import How
 from pkn_protocol.sync.upload import Upload, in_parts
 
 MOST_ASKED = 8
-"""Messages of the peer that the store or a thread still works on, beside comparisons and batches."""
+"""Most peer messages in progress in the store or a thread, apart from comparisons and batches."""
 
 
 class Session:
-    """One connection, joined from its parts. Inputs raise ChannelError where the peer is at fault; the node
-    then calls `fail`."""
+    """One connection's sync state.
+
+    Inputs raise ChannelError for a fault of the peer, and the node then calls `fail`.
+    """
 
     def __init__(self, conn: ConnectionId, meeting: Meeting, shared: Shared) -> None:
         self.conn = conn
         self.meeting = meeting
         self.out = Outbox(conn)
         self.joined = False
-        """Whether both sides have said what they want, and the node knows it."""
+        """Whether the node has seen that both sides sent their wants."""
         self.pushed: list[tuple[AuthorId, m.Push]] = []
-        """Pushes that have just come, for the node to see."""
+        """New pushes, for the node to take."""
         self._shared = shared
         self._agreement = Agreement(meeting)
         self._comparisons = Comparisons(meeting, self._agreement, self.out)
@@ -81,17 +81,17 @@ class Session:
 
     @property
     def is_full(self) -> bool:
-        """Whether nothing more of the peer should be read for now."""
+        """Whether reading from the peer should pause."""
         return self._comparisons.is_full or self._download.is_full or self._asked >= MOST_ASKED
 
     @property
     def is_bringing(self) -> bool:
-        """Whether records are on their way from the peer to the disk."""
+        """Whether the peer's records are being fetched or stored."""
         return self.joined and self._download.is_busy
 
     @property
     def ready(self) -> bool:
-        """Whether both sides have said what they want."""
+        """Whether both sides have sent their wants."""
         return self._agreement.ready
 
     @property
@@ -100,11 +100,11 @@ class Session:
 
     @property
     def counts(self) -> tuple[int, int]:
-        """Records that came in and went out."""
+        """Numbers of records received and sent."""
         return self._download.records, self._upload.records
 
     def start(self, now: int) -> None:
-        """Introduce this side, and take in who the other side is."""
+        """Store the peer's device and start negotiating."""
         if self._is_blocked():
             return
         self._download.start()
@@ -114,7 +114,7 @@ class Session:
         self._go_on(now)
 
     def end(self) -> None:
-        """The connection is gone."""
+        """Clean up after a disconnect."""
         self.out.closed = True
         self._download.end()
 
@@ -167,7 +167,7 @@ class Session:
                 self._download.request_failed(number)
             case Stored():
                 if self._download.stored(number, answer):
-                    # A grant is made for devices that are known.
+                    # Grants need the peer's device to be known.
                     self.grants_due()
             case e.NotStored():
                 self._download.not_stored(number, now)
@@ -183,7 +183,7 @@ class Session:
         self._go_on(now)
 
     def now_held(self, records: Sequence[RecordFacts]) -> None:
-        """Take note of records that any connection brought to disk."""
+        """Note records that were stored from any connection."""
         if self._agreement.now_held(records):
             self._comparisons.wants_changed()
         self._download.now_held(records)
@@ -219,7 +219,7 @@ class Session:
         return min((time for part in parts if (time := part.deadline()) is not None), default=None)
 
     def push(self, records: Iterable[RecordFacts], hops: int) -> None:
-        """Push new records, those that the peer wants and may see."""
+        """Push the new records that the peer wants and may read."""
         self._upload.push(records, hops)
 
     def push_stored(self, author: AuthorId, shorts: tuple[ShortId, ...], hops: int) -> None:
@@ -227,14 +227,14 @@ class Session:
         self._upload.push_stored(author, shorts, hops)
 
     def how(self, number: int) -> How:
-        """Tell how the records of a batch that is being stored came here."""
+        """Return how the records of a batch in progress arrived."""
         return self._download.how(number)
 
     def author_of(self, hashed: bytes) -> AuthorId | None:
         return self._agreement.author_of(hashed)
 
     def brings(self, author: AuthorId) -> bool:
-        """Whether both sides want an author."""
+        """Tell whether both sides want an author."""
         return self._agreement.is_common(author)
 
     def may_have(self, record: RecordFacts) -> bool:
@@ -244,14 +244,14 @@ class Session:
         return self._agreement.may_see(scope)
 
     def _is_blocked(self) -> bool:
-        """Whether the peer's author is blocked, which ends the connection."""
+        """Tell whether the peer's author is blocked, and if so close the connection."""
         if self.meeting.author not in self._shared.horizon.blocked:
             return False
         self.out.close(CloseCode.BLOCKED, "not welcome here")
         return True
 
     def _go_on(self, now: int) -> None:
-        """Do all that follows from the last input."""
+        """Advance all parts after an input."""
         if self.closed:
             return
         self._comparisons.work(now)

@@ -1,4 +1,4 @@
-"""To whom of the neighbours a new record is offered, and how: the place where a broadcast is put in."""
+"""The interface between sync and a broadcast algorithm."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pkn_protocol.values import value_class
 
 
 class How(Enum):
-    """How a record came here."""
+    """The way a record arrived."""
 
     PUBLISHED = auto()
     PUSHED = auto()
@@ -22,7 +22,7 @@ class How(Enum):
 
 @value_class
 class Eager:
-    """Push these where they are wanted and may be seen."""
+    """Push those of the records that the neighbour wants and may read."""
 
     conn: ConnectionId
     records: tuple[RecordFacts, ...]
@@ -31,7 +31,7 @@ class Eager:
 
 @value_class
 class Give:
-    """The neighbour asked for these: read them, and push what it may see."""
+    """Read requested records, and push those that the neighbour may read."""
 
     conn: ConnectionId
     author: AuthorId
@@ -41,7 +41,7 @@ class Give:
 
 @value_class
 class LookUp:
-    """Which of these are held? Answered with `looked_up`."""
+    """Look up short ids in the store; answered with `looked_up`."""
 
     conn: ConnectionId
     author: AuthorId
@@ -50,7 +50,7 @@ class LookUp:
 
 @value_class
 class Say:
-    """A message of the broadcast's own."""
+    """Send a broadcast message."""
 
     conn: ConnectionId
     message: Message
@@ -58,7 +58,7 @@ class Say:
 
 @value_class
 class CompareDue:
-    """More happened than can be told one by one."""
+    """Compare, since there is too much to announce."""
 
     conn: ConnectionId
 
@@ -67,47 +67,47 @@ Spread: TypeAlias = Eager | Give | LookUp | Say | CompareDue
 
 
 class Neighbours(Protocol):
-    """What may be asked of the connections there are."""
+    """The broadcast's view of the connections."""
 
     def may_have(self, conn: ConnectionId, record: RecordFacts) -> bool:
-        """Whether the neighbour wants a record and may see it."""
+        """Tell whether the neighbour wants a record and may read it."""
         ...
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
-        """Whether an author is wanted here of the neighbour, and by it too."""
+        """Tell whether both sides want an author."""
         ...
 
     def is_coming(self, author: AuthorId, short: ShortId, now: int) -> bool:
-        """Whether a record is being fetched, over whichever connection."""
+        """Tell whether any connection is fetching a record."""
         ...
 
     def asked(self, author: AuthorId, shorts: Sequence[ShortId], now: int) -> None:
-        """A neighbour is asked for announced records, so that nobody fetches them for a while."""
+        """Note a request for announced records, to delay fetching them."""
         ...
 
     def hash_of(self, conn: ConnectionId, author: AuthorId) -> bytes:
-        """How an author is called on a connection."""
+        """Return an author's hash on a connection."""
         ...
 
     def author_of(self, conn: ConnectionId, hashed: bytes) -> AuthorId | None:
-        """The author that is wanted here under a hash."""
+        """Return the wanted author with this hash."""
         ...
 
 
 class Spreading(Protocol):
-    """Told of connections, of records that are new here, and of its own messages; times are in ms."""
+    """A broadcast algorithm, driven by connections, new records and its messages. Times are in ms."""
 
     @property
     def messages(self) -> tuple[type[Message], ...]:
-        """The types of messages that are its own."""
+        """The message types that it handles."""
         ...
 
     def attach(self, neighbours: Neighbours) -> None:
-        """Once, before anything else."""
+        """Connect to the node, once and before any other call."""
         ...
 
     def joined(self, conn: ConnectionId, meeting: Meeting, now: int) -> Sequence[Spread]:
-        """A connection is there, and both sides have said what they want."""
+        """Add a connection after both sides sent their wants."""
         ...
 
     def left(self, conn: ConnectionId, now: int) -> Sequence[Spread]: ...
@@ -115,21 +115,21 @@ class Spreading(Protocol):
     def pushed(
         self, conn: ConnectionId, author: AuthorId, blocks: Sequence[bytes], hops: int, now: int
     ) -> Sequence[Spread]:
-        """These came; nothing of them is checked yet. `fresh` or `settled` follow, if they are valid."""
+        """Note unchecked pushed blocks. `fresh` or `settled` follows for valid ones."""
         ...
 
     def fresh(
         self, records: Sequence[RecordFacts], source: ConnectionId | None, how: How, now: int
     ) -> Sequence[Spread]:
-        """Records that are on disk, are new here and may be passed on; source None: written here."""
+        """Relay newly stored records. `source` is None for the user's own."""
         ...
 
     def settled(self, ids: Collection[Cid], source: ConnectionId, now: int) -> Sequence[Spread]:
-        """What was pushed and is not passed on: it is held already, was refused, or is a stranger's."""
+        """Note pushed records that are not relayed, being known, refused or a stranger's."""
         ...
 
     def received(self, conn: ConnectionId, message: Message, now: int) -> Sequence[Spread]:
-        """Raises ChannelError."""
+        """Handle a broadcast message. Raises ChannelError."""
         ...
 
     def looked_up(

@@ -13,11 +13,11 @@ from pkn_protocol.sync.outbox import Outbox
 
 
 class Upload:
-    """One connection's. Only records that the peer may see are read for it."""
+    """One connection's outgoing records, limited to those that the peer may read."""
 
     def __init__(self, meeting: Meeting, agreement: Agreement, out: Outbox) -> None:
         self.records = 0
-        """Records that went to the peer."""
+        """Number of records sent."""
         self._pair = meeting.pair
         self._agreement = agreement
         self._out = out
@@ -41,7 +41,7 @@ class Upload:
         self._out.put(ReadRecords(self._out.conn, number, (), ((author, shorts),), False, self._scopes))
 
     def push(self, records: Iterable[RecordFacts], hops: int) -> None:
-        """Push new records, those that the peer wants and may see."""
+        """Push the new records that the peer wants and may read."""
         for hashed, found in self._agreement.wanted_there(records).items():
             self._push(hashed, [record.block for record in found], hops)
 

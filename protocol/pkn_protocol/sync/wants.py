@@ -1,7 +1,7 @@
-"""Which authors a side wants, told without naming them to those who do not know them (SPEC, Sync).
+"""Lists of wanted authors, which a peer recognises only if it knows them (SPEC, Sync).
 
-An author goes over the wire as 8 bytes, keyed by a secret that the two devices share: the X25519 agreement of
-their device keys. It is the same at every meeting and neither side has to remember it.
+An author is sent as an 8-byte hash, keyed by the X25519 agreement of the two device keys. That key is the
+same on every connection, and neither side stores it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Floor: TypeAlias = tuple[int, Cid]
 """The lowest (time, id) that is wanted of an author."""
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
 MOST_AUTHORS = 65_536
-"""Authors in a peer's want: the horizon of 10,000 several times over."""
+"""Most authors in a peer's want, several times a horizon of 10,000."""
 _ENTRIES_A_MESSAGE = 4096
 _HASH_PERSON = b"pkn want author1"
 _KEY_PERSON = b"pkn want key   1"
@@ -32,13 +32,13 @@ _KEY_PERSON = b"pkn want key   1"
 
 @value_class
 class PairKey:
-    """The secret of two devices under which authors are hashed."""
+    """Two devices' shared key for hashing authors."""
 
     secret: bytes
 
     @classmethod
     def of(cls, mine: Ed25519Key, theirs: DeviceId) -> PairKey:
-        """Raises ValueError: the other key is not valid."""
+        """Derive the key. Raises ValueError if theirs is invalid."""
         return cls(blake2b(mine.agree(theirs), digest_size=32, person=_KEY_PERSON).digest())
 
     def hash(self, author: AuthorId) -> bytes:
@@ -47,14 +47,14 @@ class PairKey:
 
 @value_class
 class PeerWant:
-    """What the other side wants: version `number`, floors by author's hash. Number 0: not told yet."""
+    """The peer's want, as floors by author hash. Its version `number` is 0 until one arrives."""
 
     number: int = 0
     floors: Mapping[bytes, Floor | None] = field(default_factory=dict)
     partial: bool = False
 
     def covers(self, author: bytes, time: int, cid: Cid, *, standing: bool) -> bool:
-        """Whether a record is wanted; standing ones have no floor."""
+        """Tell whether a record is wanted. Standing records have no floor."""
         if author not in self.floors:
             return False
         floor = self.floors[author]
@@ -62,11 +62,9 @@ class PeerWant:
 
 
 def changed_by(known: PeerWant, message: Want) -> PeerWant:
-    """What the other side wants after its message; as before where that changes a version that is not known,
-    since one before it was lost: comparisons are stale then, and the other side tells all anew.
+    """Apply a message to the peer's want. Raises ChannelError for too many authors.
 
-    Raises:
-        ChannelError: too many authors.
+    A change to an unknown version is ignored. Comparisons then go stale, and the peer resends its whole want.
     """
     if known.partial and message.number == known.number:
         floors = dict(known.floors)
@@ -85,9 +83,9 @@ def changed_by(known: PeerWant, message: Want) -> PeerWant:
 
 
 def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
-    """The messages that tell a want from the start."""
+    """Yield the messages of a whole want."""
     entries = [WantEntry(key.hash(author), floor) for author, floor in wanted.items()]
-    # In the order of the hashes, which says nothing about the authors.
+    # Hash order reveals nothing about the authors.
     entries.sort(key=lambda entry: entry.author)
     for start in range(0, max(1, len(entries)), _ENTRIES_A_MESSAGE):
         part = entries[start : start + _ENTRIES_A_MESSAGE]
@@ -95,7 +93,7 @@ def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
 
 
 def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want | None:
-    """One message from version `base` to the next; None where it would not fit, so that all is told anew."""
+    """Return the change from version `base` as one message, or None if it does not fit."""
     add = [
         WantEntry(key.hash(a), floor) for a, floor in after.items() if a not in before or before[a] != floor
     ]
@@ -106,7 +104,7 @@ def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want
 
 
 def common(wanted: Wanted, peer: PeerWant, key: PairKey) -> dict[AuthorId, Floor | None]:
-    """The authors that both sides want, each from the higher of the two floors on."""
+    """Return the authors that both sides want, each with the higher floor."""
     found: dict[AuthorId, Floor | None] = {}
     for author, mine in wanted.items():
         hashed = key.hash(author)
