@@ -1,4 +1,4 @@
-"""Records and ids on their way to neighbours, packed into messages of bounded size."""
+"""Packing of outgoing records and ids into bounded messages."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 
 
 def next_hop(hops: int | None) -> int:
-    """What a neighbour is told: one more than here; 0 where that is not known."""
+    """Return the hop count to send, or 0 if it is unknown."""
     return 0 if hops is None else min(hops + 1, MOST_HOPS)
 
 
 class Parcels:
-    """Records on their way to neighbours, by author."""
+    """Outgoing records by neighbour and author."""
 
     def __init__(self) -> None:
         self.told: dict[AuthorId, set[DeviceId]] = {}
-        """Who was chosen to be told of an author's records, so that all of them are told to the same."""
+        """The lazy neighbours chosen for each author, so that they hear of the whole batch."""
         self._records: dict[tuple[DeviceId, AuthorId], list[Fresh]] = {}
         self._hops: dict[tuple[DeviceId, AuthorId], int] = {}
 
@@ -53,7 +53,7 @@ class Parcels:
 def announce_messages(
     device: DeviceId, found: Mapping[tuple[AuthorId, int], Sequence[ShortId]]
 ) -> Iterable[SendAnnounce]:
-    """The messages that tell ids, given by author and hops."""
+    """Yield the announcements for ids grouped by author and hops."""
     lists: list[Names] = []
     count = 0
     for (author, hops), shorts in found.items():
@@ -69,7 +69,7 @@ def announce_messages(
 
 
 class Announcements:
-    """What waits to be told is kept with each neighbour, a bounded number of ids."""
+    """Sender of each neighbour's bounded queue of ids."""
 
     def __init__(
         self,
@@ -89,7 +89,7 @@ class Announcements:
         return min((n.flush_at for n in self._neighbours if n.flush_at is not None), default=None)
 
     def tell(self, now: int, effects: list[Effect]) -> None:
-        """Tell the ids that have gathered."""
+        """Send the queued ids that are due."""
         for neighbour in self._neighbours:
             if neighbour.flush_at is not None and neighbour.flush_at <= now:
                 self._flush(neighbour, now, effects)
@@ -97,8 +97,7 @@ class Announcements:
     def chosen(
         self, neighbours: list[Neighbour], author: AuthorId, parcels: Parcels, now: int
     ) -> list[Neighbour]:
-        """Those in the tree, those along whom it may grow, and a few others by chance, the same for all
-        records that came together."""
+        """Choose the eager and new neighbours, and a few random others that stay the same for a batch."""
         told = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
         others = [n for n in neighbours if not (n.is_new(now) or n.is_eager(author))]
         chosen = parcels.told.setdefault(author, set())
@@ -110,7 +109,7 @@ class Announcements:
         return told + few
 
     def tell_missed(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
-        """Who joins the tree had no way to what went by just before, or heard of a part alone."""
+        """Announce recent records to a neighbour that joins the tree, since it may have missed them."""
         for name, entry in self._history.newest(now - self._limits.missed_for, self._limits.missed):
             if (
                 entry.fresh is not None

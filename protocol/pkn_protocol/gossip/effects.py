@@ -1,4 +1,4 @@
-"""What the machines of broadcast are told, and what they ask their owner to do (SPEC, Gossip)."""
+"""Inputs and effects of the broadcast (SPEC, Gossip)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Fresh:
-    """A record that has become available here. `size`: bytes of its block; `scope`: empty or a circle's."""
+    """A newly stored record. `size` is its block's bytes. `scope` is empty or a circle's tag."""
 
     id: Cid
     author: AuthorId
@@ -22,19 +22,18 @@ class Fresh:
 
 
 class Interests(Protocol):
-    """What the owner knows of its neighbours; pure look-ups."""
+    """Pure lookups of the neighbours' wants."""
 
     def takes(self, device: DeviceId, fresh: Fresh) -> bool:
-        """Whether a neighbour wants a record and may see it."""
+        """Tell whether a neighbour wants a record and may read it."""
 
     def brings(self, device: DeviceId, author: AuthorId) -> bool:
-        """Whether an author's records are taken from a neighbour, and the neighbour gets them itself."""
+        """Tell whether both this node and the neighbour want an author."""
 
 
 @value_class
 class SendPush:
-    """Send these records of one author in full, as one message. `hops`: from whoever published them to that
-    neighbour; 0: not known."""
+    """Push one author's records in one message. `hops` counts from the publisher, and is 0 if unknown."""
 
     device: DeviceId
     author: AuthorId
@@ -44,7 +43,7 @@ class SendPush:
 
 @value_class
 class Names:
-    """Records of one author that can be had; `hops` as in a push of them."""
+    """Available records of one author, with `hops` as in a push."""
 
     author: AuthorId
     shorts: tuple[ShortId, ...]
@@ -53,7 +52,7 @@ class Names:
 
 @value_class
 class SendAnnounce:
-    """Tell that these records can be had."""
+    """Announce that these records are available."""
 
     device: DeviceId
     lists: tuple[Names, ...]
@@ -61,7 +60,7 @@ class SendAnnounce:
 
 @value_class
 class SendGraft:
-    """Ask for these records, and for the next ones in full as `tree` says."""
+    """Request these records, and future pushes for `tree`."""
 
     device: DeviceId
     author: AuthorId
@@ -71,7 +70,7 @@ class SendGraft:
 
 @value_class
 class SendPrune:
-    """Say that of the author's next records, or of everybody's, ids are enough."""
+    """Ask for ids instead of pushes, for one author or all."""
 
     device: DeviceId
     author: AuthorId
@@ -80,14 +79,14 @@ class SendPrune:
 
 @value_class
 class CompareDue:
-    """More has happened than can be told one by one: a comparison is cheaper."""
+    """Compare, which is cheaper than announcing this many records."""
 
     device: DeviceId
 
 
 @value_class
 class Charge:
-    """A neighbour caused work that brought nothing, `amount` records' worth."""
+    """Charge a neighbour for useless work, in units of records."""
 
     device: DeviceId
     reason: str

@@ -1,4 +1,4 @@
-"""Records of the last two minutes: which neighbours know them, have been told, have asked."""
+"""Recent records, and each neighbour's knowledge of them."""
 
 from __future__ import annotations
 
@@ -15,52 +15,52 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 
 
 class Name(NamedTuple):
-    """How neighbours name a record to one another."""
+    """A record's name in gossip messages."""
 
     author: AuthorId
     short: ShortId
 
 
 class State(Enum):
-    """Where a record is on its way."""
+    """The progress of a record through this node."""
 
     ARRIVING = auto()
-    """Came in full, is being checked."""
+    """Received, and being checked."""
     ASKED = auto()
-    """Came in full since it was asked for beside the tree; the tree may bring it yet."""
+    """Received on request outside the tree. The tree may still deliver it."""
     PASSED_ON = auto()
     FETCHED = auto()
-    """Passed on too; it came by a question or a comparison, so that a push of it is no sign of a circle."""
+    """Relayed after a request or comparison, so a later push does not indicate a cycle."""
     KEPT = auto()
-    """Not passed on: refused, or by a stranger."""
+    """Not relayed, being refused or a stranger's."""
 
 
 @dataclass(slots=True)
 class Entry:
-    """One record. `known_by`, `told` and so on: sets of neighbours as bits."""
+    """One record. `known_by`, `told` and the like are bit sets of neighbours."""
 
     id: Cid
     state: State
     since: int
     fresh: Fresh | None = None
     hops: int | None = None
-    """From whoever published it; None: not known."""
+    """Hops from the publisher, if known."""
     by: DeviceId | None = None
-    """Who brought it along the tree."""
+    """The tree neighbour that delivered it."""
     known_by: int = 0
     told: int = 0
     asked: int = 0
-    """They asked us."""
+    """Neighbours that requested it."""
     asked_again: int = 0
-    """And once more; nobody is given a record a third time."""
+    """Neighbours that requested it twice. A third request is refused."""
     is_late: bool = False
-    """The tree brought it after it had been asked for beside it."""
+    """The tree delivered it after a request outside the tree."""
     answering: int = 0
-    """We asked them beside the tree: what they send is no sign of a circle."""
+    """Neighbours asked outside the tree. Their replies do not indicate a cycle."""
 
 
 class History:
-    """Bounded by count and time; the oldest go first."""
+    """Entries bounded by count and age, evicting the oldest."""
 
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
@@ -70,7 +70,7 @@ class History:
         return len(self._entries)
 
     def get(self, name: Name, now: int) -> Entry | None:
-        """What is remembered; what began to arrive long ago and was never stored is not."""
+        """Return an entry, unless its record arrived long ago and was never stored."""
         entry = self._entries.get(name)
         if entry is None or (
             entry.state in (State.ARRIVING, State.ASKED) and now - entry.since > self._limits.arriving_for
@@ -95,7 +95,7 @@ class History:
             yield name, entry
 
     def forget_neighbour(self, bit: int) -> None:
-        """The bit will be another neighbour's."""
+        """Clear a neighbour's bit for reuse."""
         for entry in self._entries.values():
             entry.known_by &= ~bit
             entry.told &= ~bit

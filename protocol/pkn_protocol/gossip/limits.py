@@ -7,44 +7,43 @@ from pkn_protocol.values import value_class
 
 @value_class
 class BroadcastLimits:
-    """A simulation may take others than a daemon; what goes over the wire is bounded in `messages`."""
+    """Limits that a simulation may vary. Wire limits are in `messages`."""
 
     eager_at_first: int = 5
-    """Neighbours who get a record whole while no tree is known: in a random graph of this degree all are
-    reached in some log N steps (HyParView uses 5 for 10,000 nodes)."""
+    """Neighbours that get pushes before a tree exists. A random graph of this degree reaches all in about log
+    N steps (HyParView uses 5 for 10,000 nodes)."""
     lazy: int = 3
-    """Neighbours outside the tree that are told an id. Each hears of it as often in the mean; the chance to
-    hear nothing when the tree fails is e^-3, and then a comparison brings it."""
+    """Lazy neighbours that get each id. If the tree fails, a node hears nothing with probability e^-3, and a
+    comparison brings the record."""
     new_for: int = 2000
-    """From the first ids that a neighbour was told on: until then the tree may still be growing there."""
+    """Time after a neighbour's first ids in which the tree may still grow there."""
     missed_for: int = 10_000
     missed: int = 512
-    """Who joins the tree is told what went by in that time, so many records at most."""
+    """Age and number of recent records announced to a neighbour that joins the tree."""
     announce_after: int = 30
-    """Ids wait that long, and by chance up to as long again: they gather into one message, and of two
-    neighbours that got a record at the same time only one tells the other."""
+    """Ids wait between this time and twice as long. That batches them, and keeps two neighbours from
+    announcing a record to each other."""
     patience: int = 150
-    """An announced record may come in full over the tree meanwhile. Learned from then on, up to
-    `most_patience`."""
+    """Initial wait for the tree to deliver an announced record. It adapts up to `most_patience`."""
     most_patience: int = 1500
     graft_again: int = 500
-    """After that the next neighbour who announced a record is asked."""
+    """Timeout before asking the next announcer."""
     announcers: int = 4
-    """Neighbours that are remembered as holding a record that is lacking."""
+    """Announcers remembered for each missing record."""
     shorter_by: int = 1
-    """Hops by which another way must be shorter for the tree to change over to it."""
+    """Hops that a path must save to replace the tree's."""
     history: int = 16_384
-    """Records remembered, some 6 MiB; older ones are known to the store."""
+    """Records remembered, about 6 MiB. Older ones are looked up in the store."""
     history_for: int = 120_000
     arriving_for: int = 30_000
-    """A record that came in full but has not been stored by then may come again."""
+    """A received record that is not stored within this time may come again."""
     missing_each: int = 4096
-    """Announced records that are waited for on one neighbour's word: more are left to the next comparison."""
+    """Most missing records per announcer. More are left to the next comparison."""
     queued_each: int = 4096
-    """Ids that wait to be told to one neighbour: for more a comparison is cheaper."""
+    """Most queued ids per neighbour. For more, a comparison is cheaper."""
     trees: int = 512
-    """Authors with a tree of their own, remembered for each neighbour; one that is forgotten is in the shared
-    tree again, and costs a duplicate or a repair."""
+    """Per-author trees kept for each neighbour. An evicted author returns to the shared tree, which costs a
+    duplicate or a repair."""
     undelivered: int = 256
-    """Records announced and, when asked for, not given: then a neighbour's announcements are not heeded."""
+    """After this many undelivered records, a neighbour's announcements are ignored."""
     ignored_for: int = 60_000

@@ -1,4 +1,4 @@
-"""Records that neighbours announced and that have not come: whom to ask for them, and when."""
+"""Scheduling of requests for announced records that are missing."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId
 
 @dataclass(slots=True)
 class Missing:
-    """One record: `waiting` are those who announced it and were not asked yet, `charged` the first of all."""
+    """A missing record. `waiting` lists unasked announcers, and `charged` is the first announcer."""
 
     since: int
     charged: DeviceId
     waiting: list[DeviceId]
     due: int
     tellers: int = 0
-    """All who announced it, as bits."""
+    """Bit set of all announcers."""
     asked: DeviceId | None = None
     nearest: tuple[int, DeviceId] | None = None
-    """Who would be the shortest way to us, and how many hops that would be."""
+    """Hops and announcer of the shortest path."""
     beside: list[DeviceId] = field(default_factory=list)
-    """Who was asked for it beside the tree."""
+    """Neighbours asked outside the tree."""
 
     def note(self, hops: int, neighbour: Neighbour) -> None:
         self.tellers |= neighbour.bit
@@ -40,16 +40,16 @@ class Missing:
 
 @dataclass(slots=True)
 class Due:
-    """What has become due: whom to ask for what, and who was asked in vain."""
+    """Requests that are due, and requests that timed out."""
 
     asks: dict[DeviceId, list[Name]] = field(default_factory=dict)
     in_vain: dict[DeviceId, list[Name]] = field(default_factory=dict)
     no_way: set[tuple[DeviceId, AuthorId]] = field(default_factory=set)
-    """Who joined an author's tree by being asked, and gave nothing."""
+    """Neighbours that were grafted into an author's tree and delivered nothing."""
 
 
 class MissingRecords:
-    """Bounded by neighbour, by what was on its word alone at first."""
+    """Missing records, bounded per first announcer."""
 
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
@@ -64,7 +64,7 @@ class MissingRecords:
         return self._missing.get(name)
 
     def announce(self, name: Name, neighbour: Neighbour, hops: int, now: int, due: int) -> bool:
-        """A neighbour has a record that is lacking here. False: too many are waited for on its word."""
+        """Note an announced missing record. Return False if the neighbour is over its limit."""
         device = neighbour.device
         missing = self._missing.get(name)
         if missing is not None:
@@ -84,7 +84,7 @@ class MissingRecords:
         return True
 
     def came(self, name: Name) -> Missing | None:
-        """It is missing no more."""
+        """Stop waiting for a record."""
         missing = self._missing.pop(name, None)
         if missing is not None:
             self._count[missing.charged] -= 1
@@ -93,11 +93,11 @@ class MissingRecords:
         return missing
 
     def asked_beside(self, name: Name, device: DeviceId) -> None:
-        """The neighbour was asked and does not join the tree by that."""
+        """Note a request that does not graft the neighbour into the tree."""
         self._missing[name].beside.append(device)
 
     def due(self, now: int, again_after: int) -> Due:
-        """Whom to ask now; whoever was asked before has not given it."""
+        """Return the requests due now, and count the previous ones as failed."""
         found = Due()
         while self._heap and self._heap[0][0] <= now:
             at, name = heappop(self._heap)
@@ -117,8 +117,7 @@ class MissingRecords:
         return found
 
     def gone(self, neighbour: Neighbour, now: int, is_urgent: Callable[[Name], bool]) -> None:
-        """A neighbour is gone: what it was asked for is asked of others; `is_urgent`: the tree brings it no
-        more."""
+        """Reassign a departed neighbour's requests. `is_urgent` marks records without a path in the tree."""
         device = neighbour.device
         for name, missing in list(self._missing.items()):
             missing.tellers &= ~neighbour.bit
@@ -152,7 +151,7 @@ class MissingRecords:
             heapify(self._heap)
 
     def _recharge(self, device: DeviceId) -> None:
-        """What was on the word of one who is gone is on that of another who announced it."""
+        """Charge a departed neighbour's records to other announcers."""
         for missing in self._missing.values():
             if missing.charged == device:
                 missing.charged = missing.asked if missing.asked is not None else missing.waiting[0]
@@ -163,7 +162,7 @@ _LONGER, _SHORTER = 1.2, 0.98
 
 
 class Grafts:
-    """Of one node; `patience` in ms follows from how often it was too short."""
+    """One node's requests for missing records, with an adaptive timeout in ms."""
 
     def __init__(
         self,
@@ -183,25 +182,27 @@ class Grafts:
         self._patience: float = limits.patience
 
     def wait(self) -> int:
-        """For how long an announced record may come along the tree."""
+        """Return how long to wait for the tree to deliver an announced record."""
         return int(self._patience * (1 + self._chance()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
-        """What was given beside the tree some time ago and never came along it."""
+        """Repair the tree for records that arrived only outside it."""
         for doubt in self._trees.health.doubts_due(now):
             entry = self._history.get(doubt.name, now)
             if entry is not None and not entry.is_late:
                 effects += self._trees.missed(doubt.giver, doubt.name.author)
 
     def learn_patience(self, *, in_vain: bool) -> None:
-        """Settles where one message in ten brings what is there already: asking sooner would cost more, and
-        later would leave records waiting that the tree has lost."""
+        """Adapt the timeout until one message in ten is redundant.
+
+        A shorter one wastes traffic, and a longer one delays lost records.
+        """
         limits = self._limits
         patience = self._patience * (_LONGER if in_vain else _SHORTER)
         self._patience = min(limits.most_patience, max(limits.patience, patience))
 
     def ask(self, now: int, effects: list[Effect]) -> None:
-        """Ask for what is due, and charge who was asked in vain."""
+        """Send due requests, and charge neighbours that did not deliver."""
         due = self._missing.due(now, max(self._limits.graft_again, int(3 * self._patience)))
         for device, author in due.no_way:
             if (neighbour := self._neighbours.get(device)) is not None:

@@ -1,9 +1,8 @@
-"""Whom to choose as neighbours, and who goes when there are too many (SPEC, Gossip): decisions without times.
+"""Choice and eviction of neighbours (SPEC, Gossip).
 
-After HyParView (Leitão, Pereira, Rodrigues 2007): a small active view whose links carry everything, and a
-passive one of candidates that replace what is lost. The passive view is not shuffled from neighbour to
-neighbour: addresses come signed, with the records of devices, and from the local network, so that nobody can
-fill it with inventions.
+This follows HyParView (Leitão, Pereira, Rodrigues 2007). A small active view carries all traffic, and a
+passive view supplies replacements. The passive view is not shuffled between neighbours. Its addresses come
+from signed device records and the local network, so a peer cannot fill it with fakes.
 """
 
 from __future__ import annotations
@@ -15,9 +14,9 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
 Key = TypeVar("Key", bound=Hashable)
-"""A device, or whatever its owner knows of one that was not recognised yet."""
+"""A device, or the owner's handle for one that is not identified yet."""
 HOLDERS = 2
-"""Neighbours that are to hold each wanted author."""
+"""Neighbours that should hold each wanted author."""
 
 
 @value_class
@@ -25,24 +24,23 @@ class ViewLimits:
     """Numbers of neighbours; times in seconds."""
 
     full: int = 32
-    """As long as there are no more that can be had, all are neighbours: a local network of people."""
+    """Up to this many known peers, as on a local network, all are neighbours."""
     target: int = 16
-    """Neighbours that are looked for beyond; 5 keep a random graph of 10,000 together when half of it dies
-    (HyParView), and records have half as far to go with 16."""
+    """Neighbours sought in larger networks. 5 keep a random graph of 10,000 connected when half of it fails
+    (HyParView), and 16 halve the path length."""
     most: int = 32
-    """Neighbours at all, those who dialled included."""
+    """Most neighbours, including inbound ones."""
     dials: int = 8
-    """Tries under way at a time."""
+    """Concurrent dials."""
     exchange_every: float = 300.0
-    """A random link is exchanged, so that halves of a network that was divided find each other though all
-    places are taken."""
+    """Interval for replacing a random link, so that a partition heals even when all slots are full."""
     exchange_when_lacking: float = 30.0
-    """So soon as long as a wanted author is held by no neighbour, though somebody is known who does."""
+    """The interval while only a candidate, and no neighbour, holds a wanted author."""
 
 
 @value_class
 class NeighbourCandidate(Generic[Key]):
-    """Somebody who may become a neighbour. `holds`: authors that are to be had there, as far as is known."""
+    """A possible neighbour, with the authors that it is known to hold."""
 
     key: Key
     trusted: bool = False
@@ -51,7 +49,7 @@ class NeighbourCandidate(Generic[Key]):
 
 
 class Neighbourhood(Generic[Key]):
-    """`chance` gives numbers from 0 to 1, 1 excluded."""
+    """The active view. `chance` returns numbers in [0, 1)."""
 
     def __init__(self, *, chance: Callable[[], float], limits: ViewLimits | None = None) -> None:
         self.limits = limits or ViewLimits()
@@ -66,16 +64,16 @@ class Neighbourhood(Generic[Key]):
         return self._neighbours.keys()
 
     def wanted(self, authors: Collection[AuthorId]) -> None:
-        """Of each of these authors two neighbours are to hold the records."""
+        """Set the authors that HOLDERS neighbours should hold."""
         self._wanted = frozenset(authors)
 
     def describe(self, candidate: NeighbourCandidate[Key]) -> None:
-        """A neighbour is another than before: trusted, or holding more."""
+        """Update a neighbour's trust and held authors."""
         if candidate.key in self._neighbours:
             self._neighbours[candidate.key] = candidate
 
     def connected(self, candidate: NeighbourCandidate[Key]) -> Key | None:
-        """A neighbour is there, whoever dialled. Who is to go for it."""
+        """Add an inbound or outbound neighbour. Return the one to evict, if any."""
         self._neighbours[candidate.key] = candidate
         if candidate.key in self._newcomers:
             self._newcomers.discard(candidate.key)
@@ -89,7 +87,7 @@ class Neighbourhood(Generic[Key]):
         self._neighbours.pop(key, None)
 
     def gave_up(self, key: Key) -> None:
-        """One that was chosen could not be reached."""
+        """Forget a chosen candidate that was unreachable."""
         self._newcomers.discard(key)
 
     def choose(
@@ -99,7 +97,7 @@ class Neighbourhood(Generic[Key]):
         others: int,
         now: float,
     ) -> list[Key]:
-        """Whom to dial now of those that may be; `others` can be had later."""
+        """Choose the `ready` candidates to dial. `others` counts those available later."""
         limits = self.limits
         room = limits.dials - len(under_way)
         if len(self._neighbours) + len(ready) + len(under_way) + others > limits.full:
@@ -112,15 +110,14 @@ class Neighbourhood(Generic[Key]):
         return self._pick(list(ready), under_way, room) if room > 0 else []
 
     def next_exchanges(self, now: float) -> tuple[float, float]:
-        """When `choose` may find one more than before, though nothing else happened: where a wanted author is
-        lacking, and where not."""
+        """Return the times of the next exchange, with and without a missing wanted author."""
         if self._exchange_at is None:
             self._exchange_at = now + self.limits.exchange_every
         early = max(0.0, self.limits.exchange_every - self.limits.exchange_when_lacking)
         return self._exchange_at - early, self._exchange_at
 
     def _exchanged(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
-        """For whom a neighbour is to go: who holds what no neighbour does, else anybody. None: not yet."""
+        """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
         held = self._held(self._neighbours.values())
         gains = [(sum(a not in held for a in c.holds & self._wanted), self._chance(), c.key) for c in ready]
         gain, _, best = max(gains, key=lambda entry: entry[:2])
@@ -133,8 +130,8 @@ class Neighbourhood(Generic[Key]):
     def _pick(
         self, ready: list[NeighbourCandidate[Key]], under_way: Iterable[NeighbourCandidate[Key]], room: int
     ) -> list[Key]:
-        """A quarter of the places for devices of trusted authors, up to half in all for wanted authors that
-        too few hold, the rest by chance."""
+        """Fill a quarter of the slots with trusted devices, up to half for rare authors, the rest at
+        random."""
         chosen: list[Key] = []
         taken = [*self._neighbours.values(), *under_way]
         held = self._held(taken)
@@ -163,11 +160,11 @@ class Neighbourhood(Generic[Key]):
         return ready[int(self._chance() * len(ready))]
 
     def _lacking(self, candidate: NeighbourCandidate[Key], held: dict[AuthorId, int]) -> int:
-        """Wanted authors that too few neighbours hold and this one does."""
+        """Count the candidate's wanted authors that too few neighbours hold."""
         return sum(held.get(author, 0) < HOLDERS for author in candidate.holds & self._wanted)
 
     def _held(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
-        """How many of these hold each wanted author."""
+        """Count the holders of each wanted author."""
         held: dict[AuthorId, int] = {}
         for candidate in candidates:
             for author in candidate.holds & self._wanted:
@@ -175,8 +172,10 @@ class Neighbourhood(Generic[Key]):
         return held
 
     def _least_useful(self, spared: Key | None) -> Key | None:
-        """By chance among strangers, then those who hold nothing that others do not, then the others; of
-        trusted authors only what exceeds their quarter."""
+        """Choose a random neighbour of the lowest class to evict.
+
+        Strangers go first, then near peers, then holders of rare authors, then the trusted quarter.
+        """
         candidates = [c for c in self._neighbours.values() if c.key != spared]
         if not candidates:
             return None

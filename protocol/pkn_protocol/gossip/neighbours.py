@@ -1,8 +1,8 @@
-"""Neighbours: to whom records go whole, to whom as ids, and the ids that wait for them.
+"""Neighbours with their eager or lazy state and their queued ids.
 
-One tree serves all authors, since most neighbours want the same ones, and a tree is only worth having if it
-is there before the record. Yet interests differ, and each author has another shortest tree. So authors whose
-records came by lately have trees of their own, a bounded number, which begin as the shared one.
+One shared tree serves all authors, since most neighbours want the same ones and a tree must exist before its
+record. But interests and shortest paths differ. So a bounded number of recent authors get their own trees,
+which start as the shared one.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 
 @dataclass(slots=True)
 class Branch:
-    """Whether a link belongs to the shared tree, and to those of the authors whose records came by last."""
+    """A link's membership in the shared tree and in recent authors' trees."""
 
     most_authors: int
     shared: bool = False
@@ -31,7 +31,7 @@ class Branch:
         return self._own.get(author, self.shared)
 
     def set_eager(self, author: AuthorId, eager: bool, tree: Tree) -> None:
-        """The link joins or leaves the author's tree, or everybody's but those that are their own already."""
+        """Join or leave the author's tree, or the shared one too. Other authors' own trees stay."""
         if tree is Tree.NOBODY:
             return
         if tree is Tree.EVERYBODY and self.shared is not eager:
@@ -40,7 +40,7 @@ class Branch:
         self._keep(author, eager)
 
     def used(self, author: AuthorId) -> None:
-        """A record went along the author's tree: it does not change with the shared one any more."""
+        """Pin a used link in the author's tree, so that it outlasts changes of the shared one."""
         if self.is_eager(author):
             self._keep(author, True)
 
@@ -51,7 +51,7 @@ class Branch:
             self._own.popitem(last=False)
 
     def leaves(self, author: AuthorId) -> Tree:
-        """Which tree a link that brought a duplicate is to leave: with the second author everybody's."""
+        """Return the tree to leave after a duplicate. A second author's duplicate means the shared one."""
         if not self.shared:
             return Tree.AUTHOR
         before, self._duplicate_of = self._duplicate_of, author
@@ -60,7 +60,7 @@ class Branch:
 
 @dataclass(slots=True)
 class Neighbour:
-    """`bit`: its place in sets of neighbours; `speaks`: it knows announcements, and is not just pushed to."""
+    """A neighbour with its `bit` in bit sets. Unless it `speaks` gossip, it gets only pushes."""
 
     device: DeviceId
     bit: int
@@ -69,7 +69,7 @@ class Neighbour:
     queue: dict[Name, None] = field(default_factory=dict)
     flush_at: int | None = None
     settled_at: int | None = None
-    """Until then ids go at once, since the tree grows along them; None while none went."""
+    """Until then ids are sent at once, since the tree grows along them. None before the first."""
     pruned: OrderedDict[AuthorId, int] = field(default_factory=OrderedDict)
     undelivered: int = 0
     ignored_until: int = 0
@@ -86,7 +86,7 @@ class Neighbour:
 
 
 class Neighbours:
-    """By device."""
+    """The neighbours by device."""
 
     def __init__(self, interests: Interests, limits: BroadcastLimits) -> None:
         self._interests = interests
@@ -114,17 +114,17 @@ class Neighbours:
         return self._all.pop(device, None)
 
     def bits(self, devices: Iterable[DeviceId]) -> int:
-        """A set of them; who is gone is left out."""
+        """Return the bit set of the devices that are still neighbours."""
         return sum({self._all[device].bit for device in devices if device in self._all})
 
     def takers(self, fresh: Fresh, known_by: int) -> list[Neighbour]:
-        """Who wants a record, may see it, and does not know it."""
+        """Return the neighbours that still need this record and may read it."""
         return [n for n in self if not known_by & n.bit and self._interests.takes(n.device, fresh)]
 
     def has_way(self, author: AuthorId) -> bool:
-        """Whether somebody is expected to push an author's records to us."""
+        """Tell whether a neighbour is expected to push an author's records."""
         return any(n.is_eager(author) and self._interests.brings(n.device, author) for n in self)
 
     def is_wide(self, author: AuthorId) -> bool:
-        """Whether all in the shared tree want an author."""
+        """Tell whether all neighbours in the shared tree want an author."""
         return all(self._interests.brings(n.device, author) for n in self if n.branch.shared)

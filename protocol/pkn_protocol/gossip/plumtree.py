@@ -1,33 +1,27 @@
-"""Broadcast of new records: whole along a tree, as ids beside it (SPEC, Gossip).
+"""Broadcast of new records, whole along a tree and as ids on other links (SPEC, Gossip).
 
-**A link** to a neighbour is *eager* or *lazy* for each author. Along eager links a record goes whole, as a
-push. The eager links of all nodes form the author's tree. Along lazy links only ids go, as announcements.
+A link is *eager* or *lazy* for each author. Eager links carry whole records as pushes, and form the author's
+tree. Lazy links carry ids as announcements.
 
-**A record passes a node** in this order:
+- A node stores a record (`stored`), pushes it on eager links, and announces it on a few random lazy ones.
+- A push of a new record makes its link eager. A duplicate is answered with a prune, which makes the link
+  lazy. So each node keeps one path to each author.
+- After an announcement a node waits briefly for the tree. Then it requests the record with a graft, and tries
+  other announcers if that fails.
 
-1. The store has it on disk (`stored`). The node pushes it along the eager links of its author, and
-   announces it to a few lazy neighbours by chance.
-2. A neighbour that gets a push of something new makes that link eager. One that had the record already
-   answers with a prune, and the link becomes lazy. So each node keeps one way to each author.
-3. A neighbour that gets an announcement waits a little, as the tree may bring the record too. If it does
-   not, the neighbour asks for it with a graft, and asks others if no answer comes.
-
-**A graft** asks for records, for a place in the tree, or for both. A late record alone changes no tree. A
-link joins the tree if there was no way to the author, or if the tree has failed again and again
-(`TreeHealth`).
+A graft requests records, a place in the tree, or both. One late record changes no tree. A link joins if the
+author had no path, or if the tree failed repeatedly (`TreeHealth`).
 
 This is Plumtree ("Epidemic Broadcast Trees", Leitão, Pereira, Rodrigues 2007) with these differences:
 
-- **The tree grows along ids.** In the paper the first record floods the network, and prunes make a tree of
-  the flood. Here the publisher pushes to a few, and new links carry ids at once. A node without a way to
-  the author grafts the first link that announces a record.
-- **The tree gets shorter.** Records carry the number of hops that they have come. A lazy link that offers a
-  shorter way takes the place of the eager one (section 3.8 of the paper).
-- **Interests differ.** All authors share one tree, and an author has a tree of their own only where the
-  shared one does not fit. A duplicate cuts a link from its author's tree, and from the shared one if all
-  neighbours in it want the author, or if a second author's duplicate follows.
-- **Batches.** Records, ids and grafts travel many at a time. A comparison makes up for whatever exceeds the
-  bounds.
+- **The tree grows along ids.** The paper floods the first record and then prunes. Here the publisher pushes
+  to a few, and new links carry ids at once. A node without a path grafts the first announcer.
+- **The tree gets shorter.** Records carry a hop count. A lazy link with a shorter path replaces the eager one
+  (section 3.8 of the paper).
+- **Interests differ.** An author gets a separate tree only where the shared one does not fit. A duplicate
+  cuts a link from its author's tree. It also cuts it from the shared tree if all neighbours there want the
+  author, or if a second author's duplicate follows.
+- **Batches.** Records, ids and grafts travel in batches. A comparison recovers anything beyond the bounds.
 """
 
 from __future__ import annotations
@@ -57,7 +51,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Counts:
-    """How much a machine holds: records and neighbours."""
+    """Sizes of the broadcast's state."""
 
     remembered: int
     missing: int
@@ -67,7 +61,7 @@ class Counts:
 
 
 class Broadcast:
-    """`chance` gives numbers from 0 to 1, 1 excluded; times are milliseconds of one clock."""
+    """The broadcast state machine. `chance` returns numbers in [0, 1). Times are in ms."""
 
     def __init__(
         self,
@@ -89,7 +83,7 @@ class Broadcast:
         )
         self._wake: int | None = None
         self.next_wake: int | None = None
-        """When `timer` is due."""
+        """Time of the next `timer` call."""
 
     def _next_due(self) -> int | None:
         times = (self._announcements.next_due(), self._missing.next_due(), self._trees.health.next_due())
@@ -106,10 +100,10 @@ class Broadcast:
         )
 
     def neighbour_up(self, device: DeviceId, now: int, *, speaks: bool = True) -> Effects:
-        """A neighbour is there and has said what it wants; one that does not `speak` of ids gets all."""
+        """Add a neighbour that has sent its want. Unless it `speaks` gossip, it gets only pushes."""
         if self._neighbours.get(device) is not None:
             self.neighbour_down(device, now)
-        # Its bit was another's before.
+        # The bit may be reused.
         self._history.forget_neighbour(self._neighbours.add(device, speaks=speaks).bit)
         return ()
 
@@ -123,7 +117,7 @@ class Broadcast:
         return self._done([])
 
     def stored(self, records: Sequence[Fresh], source: DeviceId | None, how: How, now: int) -> Effects:
-        """Records are on disk and to be passed on; `source` is who sent them."""
+        """Relay stored records that `source` sent."""
         sender = self._neighbours.get(source)
         new: list[tuple[Name, Entry, Fresh]] = []
         for fresh in records:
@@ -151,7 +145,7 @@ class Broadcast:
         return self._done([*parcels.pushes(), *effects])
 
     def settled(self, author: AuthorId, ids: Iterable[Cid], source: DeviceId | None, now: int) -> Effects:
-        """Records were refused, or are held but not passed on."""
+        """Note records that were refused, or are held but not relayed."""
         sender = self._neighbours.get(source)
         for cid in ids:
             name = Name(author, short_id(cid))
@@ -169,7 +163,7 @@ class Broadcast:
     def push_received(
         self, device: DeviceId, author: AuthorId, ids: Sequence[Cid], hops: int, now: int
     ) -> Effects:
-        """Records came in full, not checked yet; `stored` or `settled` follows."""
+        """Handle a push of unchecked records. `stored` or `settled` follows."""
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
@@ -210,20 +204,20 @@ class Broadcast:
             effects += self._trees.prune(neighbour, author, now)
         elif nearest is not None:
             effects += self._trees.shorten(neighbour, author, hops, nearest)
-        # Without hops a late one came beside the tree there too.
+        # A late record without hops reached the sender outside the tree too.
         if (by_tree or (late and hops)) and neighbour.is_eager(author):
             self._trees.health.brought(author, device)
         return self._done(effects)
 
     def heeds(self, device: DeviceId, author: AuthorId, now: int) -> bool:
-        """Whether it matters what a neighbour announces of an author."""
+        """Tell whether a neighbour's announcements of an author count."""
         neighbour = self._neighbours.get(device)
         if neighbour is None or now < neighbour.ignored_until:
             return False
         return self._interests.brings(device, author)
 
     def unknown(self, author: AuthorId, shorts: Sequence[ShortId], now: int) -> tuple[ShortId, ...]:
-        """The announced records that are not remembered: the store may have them."""
+        """Return the ids that the history lacks. The store may have them."""
         return tuple(short for short in shorts if self._history.get(Name(author, short), now) is None)
 
     def announce_received(
@@ -235,11 +229,11 @@ class Broadcast:
         now: int,
         held: Collection[ShortId] = (),
     ) -> Effects:
-        """A neighbour has records; `held` are those of `unknown` that the store has."""
+        """Handle an announcement. `held` are the `unknown` ids that the store has."""
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
-        # Who is in the tree and tells an id alone has asked for the record itself: the tree is late.
+        # An eager neighbour announces only records that it had to request, so the tree is late.
         has_way = self._neighbours.has_way(author) and not neighbour.is_eager(author)
         heeded = self.heeds(device, author, now)
         effects: list[Effect] = []
@@ -269,7 +263,7 @@ class Broadcast:
     def graft_received(
         self, device: DeviceId, author: AuthorId, shorts: Sequence[ShortId], tree: Tree, now: int
     ) -> Effects:
-        """A neighbour asks for records that it was told of, and for the next ones in full."""
+        """Handle a request for announced records and future pushes."""
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
@@ -301,14 +295,14 @@ class Broadcast:
         return self._done(effects)
 
     def prune_received(self, device: DeviceId, author: AuthorId, tree: Tree, now: int) -> Effects:
-        """A neighbour wants ids alone of the author's, or everybody's, next records."""
+        """Make a link lazy, for one author or all."""
         neighbour = self._neighbours.get(device)
         if neighbour is not None and neighbour.speaks:
             neighbour.branch.set_eager(author, False, tree)
         return ()
 
     def timer(self, now: int) -> Effects:
-        """Tell the ids that have gathered; ask for what did not come."""
+        """Send queued ids, and request overdue records."""
         effects: list[Effect] = []
         self._announcements.tell(now, effects)
         self._grafts.ask(now, effects)
@@ -329,13 +323,13 @@ class Broadcast:
         takers = self._neighbours.takers(fresh, entry.known_by)
         eager: list[Neighbour] = []
         if entry.state is State.FETCHED:
-            # How far it has come along the tree is not known.
+            # Its hop count in the tree is unknown.
             entry.hops = None
             if not takers:
                 return
             parent = None if how is How.FETCHED else self._trees.health.parent(fresh.author)
-            # Others had it for a while, or the tree is about to bring it: only who lacks it asks. Yet who
-            # gets the author's records from here alone has lacked it as long as we had.
+            # Others probably have the record or will get it from the tree, so announce it. Push it only to
+            # children in the tree, which missed it as long as this node.
             eager = [
                 n
                 for n in takers
@@ -357,7 +351,7 @@ class Broadcast:
             self._announcements.put(neighbour, name, is_awaited, now, effects)
 
     def _begin_tree(self, author: AuthorId, takers: list[Neighbour]) -> list[Neighbour]:
-        """The first neighbours of a tree: a few by chance."""
+        """Start a tree with a few random neighbours."""
         chosen: list[Neighbour] = []
         rest = list(takers)
         while rest and len(chosen) < self._limits.eager_at_first:

@@ -1,5 +1,7 @@
-"""Broadcast along a tree, put into the machine of a node (SPEC, Gossip): devices to connections, authors to
-their names on a connection, ids to records."""
+"""Adapter between the broadcast and `SyncNode` (SPEC, Gossip).
+
+It maps devices to connections, authors to hashes, and ids to records.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +19,14 @@ from pkn_protocol.sync.facts import ConnectionId, Meeting, RecordFacts
 from pkn_protocol.sync.spreading import CompareDue, Eager, Give, How, LookUp, Neighbours, Say, Spread
 
 MOST_CHARGED = 16_384
-"""Records' worth of work in vain that one connection may cause: four times what is waited for on one word."""
+"""Most useless work per connection, in records. It is four times `missing_each`."""
 FORGIVEN_A_SECOND = 8
-"""Of what was charged; about what a link over which packets are lost can cause."""
+"""Decay of charges, about the rate that a lossy link causes."""
 
 
 @dataclass(slots=True)
 class _Account:
-    """What a connection has been charged."""
+    """The charges of a connection."""
 
     amount: float = 0.0
     at: int = 0
@@ -36,7 +38,7 @@ class _Account:
 
 
 class TreeSpreading:
-    """A `Spreading`; `chance` gives numbers from 0 to 1, 1 excluded."""
+    """A `Spreading` along trees. `chance` returns numbers in [0, 1)."""
 
     messages: tuple[type[m.Message], ...] = (m.Announce, m.Graft, m.Prune)
 
@@ -49,7 +51,7 @@ class TreeSpreading:
         self._accounts: dict[ConnectionId, _Account] = {}
         self._arriving: OrderedDict[Cid, AuthorId] = OrderedDict()
         self._hops: dict[ConnectionId, dict[AuthorId, int]] = {}
-        """What was told with the ids that are being looked up."""
+        """Hop counts of the ids that are being looked up."""
 
     @property
     def counts(self) -> Counts:
@@ -120,10 +122,10 @@ class TreeSpreading:
         return self._spreads(effects, now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> Sequence[Spread]:
-        """Raises ChannelError: the peer has caused too much work that brought nothing."""
+        """Handle a message. Raises ChannelError if the peer caused too much useless work."""
         device = self._devices.get(conn)
         if device is None:
-            # It came before the wants were told: nothing can have been announced to it yet.
+            # Wants are not exchanged yet, so nothing was announced to this peer.
             return ()
         account = self._accounts[conn]
         if account.amount > MOST_CHARGED:
@@ -161,7 +163,7 @@ class TreeSpreading:
         if device is None:
             return ()
         hops = self._hops.get(conn, {}).pop(author, 0)
-        # What is being fetched comes without being asked for here; if not, a comparison tells.
+        # Records being fetched need no graft. A comparison catches failures.
         here = {short for short in asked if short in held or self._asked.is_coming(author, short, now)}
         return self._spreads(self._machine.announce_received(device, author, asked, hops, now, here), now)
 
@@ -191,7 +193,7 @@ class TreeSpreading:
         if unknown:
             self._hops.setdefault(conn, {})[author] = told.hops
             yield LookUp(conn, author, unknown)
-        # Those that wait for the answer are not lacking yet; the others are known here, or not heeded.
+        # Unknown ids wait for the lookup. The rest are known or ignored.
         waiting = set(unknown)
         rest = [short for short in told.shorts if short not in waiting]
         yield from self._spreads(self._machine.announce_received(device, author, rest, told.hops, now), now)

@@ -1,8 +1,8 @@
-"""Changes of the trees: joining, leaving, shorter ways, and repair when a tree fails.
+"""Joining, leaving, shortening and repairing the broadcast trees.
 
-A late record is asked for beside the tree, which stays as it is. With the original rule each lost packet
-rewires the tree at random, until its paths are three times as long (measured with 200 nodes and one packet in
-ten lost). If the tree still brings the record afterwards, it is whole; if not, it is broken.
+A late record is requested outside the tree, without changing it. Under the paper's rule each lost packet
+rewires the tree, which tripled path lengths with 200 nodes and 10 % loss. A tree counts as broken only if it
+never delivers such records.
 """
 
 from __future__ import annotations
@@ -19,21 +19,20 @@ from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.records.ids import AuthorId, DeviceId
 
 LATE_MS = 2000
-"""For a record that was asked for beside the tree to come along it too: a packet that is lost twice is there
-after 0.9 s (RFC 6298 with Linux's least timeout)."""
+"""Time for the tree to deliver a late record. A packet lost twice takes 0.9 s (RFC 6298 with Linux's minimum
+timeout)."""
 _BROKEN = 2.0
-"""Records that the tree did not bring, until it is changed: one of them may have been late for all who are
-near in the tree, so that none of them brought it."""
+"""Missed records before the tree changes. One may have been late for all nearby nodes."""
 _FORGIVEN = 1 / 3
-"""Of that for each record that it does bring: a tree that lacks a third of all records is broken."""
+"""Credit for each delivered record, so that a tree that misses a third is broken."""
 _AT_FIRST = 1.0
-"""A tree that has brought nothing yet is worth less."""
+"""An unproven tree starts with one miss."""
 _MOST_DOUBTS = 1024
 _MOST_BROUGHT = 1024
 
 
 class Doubt(NamedTuple):
-    """A record that `giver` gave beside the tree; whether that brings it shows by `due`."""
+    """A record from `giver` outside the tree, which the tree should deliver by `due`."""
 
     due: int
     name: Name
@@ -41,7 +40,7 @@ class Doubt(NamedTuple):
 
 
 class TreeHealth:
-    """What one node knows of the ways along which records come."""
+    """One node's record of how well its trees deliver."""
 
     def __init__(self) -> None:
         self._parents: OrderedDict[AuthorId, DeviceId] = OrderedDict()
@@ -50,11 +49,11 @@ class TreeHealth:
         self._missed = _AT_FIRST
 
     def lost_link(self) -> None:
-        """A neighbour in the shared tree is gone."""
+        """Note the loss of a link in the shared tree."""
         self._is_cut = True
 
     def brought(self, author: AuthorId, by: DeviceId) -> None:
-        """The tree has brought a record, if late."""
+        """Note a delivery by the tree, even a late one."""
         self._missed = max(0.0, self._missed - _FORGIVEN)
         self._parents[author] = by
         self._parents.move_to_end(author)
@@ -62,31 +61,30 @@ class TreeHealth:
             self._parents.popitem(last=False)
 
     def parent(self, author: AuthorId) -> DeviceId | None:
-        """Who brought an author's last record along the tree."""
+        """Return the tree neighbour that delivered an author's last record."""
         return self._parents.get(author)
 
     def is_known(self, author: AuthorId) -> bool:
-        """Whether the tree has brought the author's records before."""
+        """Tell whether the tree has delivered this author before."""
         return author in self._parents
 
     def overdue(self, author: AuthorId, is_wide: bool) -> Tree:
-        """A record is asked for since it did not come: which tree to change by that. `is_wide`: all in the
-        tree want it."""
+        """Return the tree to graft for an overdue record. `is_wide`: all tree neighbours want its author."""
         if self._is_cut:
             self._is_cut = False
             return Tree.EVERYBODY
         if not is_wide and author not in self._parents:
-            # Who wants the author in the tree may lie behind us: perhaps there is no way at all.
+            # The neighbours that want this author may all be downstream, leaving no path.
             return Tree.AUTHOR
         return Tree.NOBODY
 
     def doubt(self, name: Name, giver: DeviceId, now: int) -> None:
-        """A record came beside the tree, along which it may still come."""
+        """Note a record that arrived outside the tree, to check on it later."""
         if len(self._doubts) < _MOST_DOUBTS:
             self._doubts.append(Doubt(now + LATE_MS, name, giver))
 
     def is_broken(self) -> bool:
-        """The tree did not bring a record at all: whether that is to be the last one."""
+        """Count a missed record, and tell whether the tree must change."""
         self._missed += 1
         if self._missed < _BROKEN:
             return False
@@ -102,14 +100,14 @@ class TreeHealth:
 
 
 _PRUNE_AGAIN = 1000
-"""Milliseconds: what was under way when a neighbour was told to send ids needs no second word."""
+"""Milliseconds in which pushes that were already in flight cause no second prune."""
 _MOST_PRUNED = 64
 _SLACK = 2
-"""Hops by which the shared tree may be longer still than a good one."""
+"""Extra hops tolerated in the shared tree."""
 
 
 class Trees:
-    """Of one node."""
+    """One node's links in the trees."""
 
     def __init__(self, neighbours: Neighbours, interests: Interests, limits: BroadcastLimits) -> None:
         self.health = TreeHealth()
@@ -118,19 +116,19 @@ class Trees:
         self._limits = limits
 
     def begin(self, author: AuthorId, chosen: list[Neighbour]) -> None:
-        """Some get an author's records in full, as nobody has a place in its tree."""
+        """Make the chosen neighbours eager for an author without a tree."""
         is_first = not any(n.branch.shared for n in self._neighbours)
         for neighbour in chosen:
             neighbour.branch.set_eager(author, True, Tree.EVERYBODY if is_first else Tree.AUTHOR)
 
     def brought(self, neighbour: Neighbour, author: AuthorId) -> None:
-        """A neighbour pushed what was new and nobody had asked for."""
+        """Make a link eager after an unrequested push of a new record."""
         if not neighbour.is_eager(author):
             neighbour.branch.set_eager(author, True, self._tree_of_new_way(neighbour, author))
         neighbour.branch.used(author)
 
     def asked(self, neighbour: Neighbour, author: AuthorId) -> Tree:
-        """A neighbour is asked for an author's records: which tree it joins by that."""
+        """Graft a neighbour that is asked for records, and return the tree that it joins."""
         if neighbour.is_eager(author):
             return Tree.NOBODY
         if self._neighbours.has_way(author):
@@ -141,7 +139,7 @@ class Trees:
         return tree
 
     def missed(self, giver: DeviceId, author: AuthorId) -> list[Effect]:
-        """The tree did not bring what a neighbour had: that one joins it."""
+        """Count a record that the tree missed, and graft its giver if the tree is broken."""
         neighbour = self._neighbours.get(giver)
         if neighbour is None or neighbour.is_eager(author) or not self._interests.brings(giver, author):
             return []
@@ -154,18 +152,18 @@ class Trees:
         return [SendGraft(giver, author, (), tree)]
 
     def gave_nothing(self, neighbour: Neighbour, author: AuthorId) -> None:
-        """Who joined by being asked did not answer: it is no way to the author."""
+        """Undo the graft of a neighbour that did not answer."""
         tree = Tree.EVERYBODY if neighbour.branch.shared else Tree.AUTHOR
         neighbour.branch.set_eager(author, False, tree)
 
     def prune(self, neighbour: Neighbour, author: AuthorId, now: int) -> list[Effect]:
-        """A neighbour pushed what was here: ask it for ids alone."""
+        """Make a link lazy after a duplicate."""
         told = neighbour.pruned.get(author)
         if told is not None and now - told < _PRUNE_AGAIN and not neighbour.is_eager(author):
             return []
         tree = neighbour.branch.leaves(author)
         if neighbour.branch.shared and self._neighbours.is_wide(author):
-            # Two ways to an author whom all in the tree want are two ways to everybody.
+            # All tree neighbours want this author, so the cycle affects every author.
             tree = Tree.EVERYBODY
         neighbour.branch.set_eager(author, False, tree)
         neighbour.pruned.pop(author, None)
@@ -177,8 +175,10 @@ class Trees:
     def shorten(
         self, parent: Neighbour, author: AuthorId, hops: int, nearest: tuple[int, DeviceId]
     ) -> list[Effect]:
-        """Change over to a neighbour that has a record over a shorter way than the tree's: over `nearest[0]`
-        hops instead of `hops`. It cannot lie behind us, as it is nearer to whoever published the record."""
+        """Switch to a neighbour whose path has `nearest[0]` hops instead of `hops`.
+
+        It is closer to the publisher, so it cannot be downstream.
+        """
         shorter, device = nearest
         other = self._neighbours.get(device)
         if (
@@ -191,20 +191,22 @@ class Trees:
         ):
             return []
         if parent.branch.shared and not other.branch.shared and hops > 2 * (shorter + _SLACK):
-            # In a good tree of all, the way from one to another is up to twice the shortest.
+            # Paths in a good shared tree are up to twice the shortest.
             tree = Tree.EVERYBODY
         elif self.health.is_known(author):
             tree = Tree.AUTHOR
         else:
-            # It is not worth it for one record.
+            # One record does not justify a change.
             return []
         parent.branch.set_eager(author, False, tree)
         other.branch.set_eager(author, True, tree)
         return [SendPrune(parent.device, author, tree), SendGraft(device, author, (), tree)]
 
     def _tree_of_new_way(self, neighbour: Neighbour, author: AuthorId) -> Tree:
-        """Which tree a link joins that brings an author's records: everybody's, unless the shared tree leaves
-        this author out here, because those who are in it do not want the author."""
+        """Return the tree that a new path joins.
+
+        That is the shared one, unless its neighbours do not deliver this author.
+        """
         others = [n for n in self._neighbours if n is not neighbour and n.branch.shared]
         if not others or neighbour.branch.shared:
             return Tree.EVERYBODY
