@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from pkn_cli.client import path_of
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.published import print_remark
-from pkn_cli.reading import read
 from pkn_cli.writing import text_given
-from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.comments import COMMENT
 from pkn_protocol.control.items import Comment
-from pkn_protocol.control.remarks import CommentRequest, Remark
+from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
 
 _NO_COMMENT = frozenset({"conflict", "no-such-route"})
 """Codes if the reference names an item, or the daemon is too old for comments."""
@@ -21,17 +19,13 @@ def write_comment(
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
     request = CommentRequest(text_given(words, "text"), reply_to, answer)
-    reply = app.client.ask("POST", path_of("items", item, "comments"), body=to_json(request))
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_remark(app, read(Remark, reply), "answer" if answer else "comment")
+    print_remark(app, app.answer(ADD_COMMENT.of(item), request), "answer" if answer else "comment")
 
 
 def comment_named(app: App, reference: str) -> Comment | None:
     """Return the comment that a reference names; None if it names an item."""
     try:
-        return read(Comment, app.client.get(path_of("comments", reference)))
+        return app.client.call(COMMENT.of(reference))
     except Failure as failure:
         if failure.code in _NO_COMMENT:
             return None

@@ -12,6 +12,12 @@ from typing import TYPE_CHECKING
 
 import click
 
+from pkn_protocol.control.circles import CIRCLES
+from pkn_protocol.control.items import TAGS
+from pkn_protocol.control.people import PEOPLE
+from pkn_protocol.control.status import SETTINGS
+from pkn_protocol.control.summaries import ITEMS, ListFilter
+
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
@@ -60,50 +66,37 @@ def _typed(word: str) -> str:
 
 
 def _items(app: App) -> Words:
-    from pkn_cli.client import path_of
+    from pkn_cli.client import read
     from pkn_cli.output.references import item_ref
-    from pkn_cli.reading import read
     from pkn_protocol.control.summaries import ItemList
 
-    reply = app.client.get(path_of("items"), [("limit", str(_MOST_ITEMS))])
+    reply = app.client.json(ITEMS, ListFilter(limit=_MOST_ITEMS))
     for item in read(ItemList, reply).items:
         yield item_ref(item.item), item.title
 
 
 def _people(app: App) -> Words:
-    from pkn_cli.client import path_of
     from pkn_cli.output.references import key_ref
-    from pkn_cli.reading import read
-    from pkn_protocol.control.people import People
 
-    for person in read(People, app.client.get(path_of("people"))).people:
+    for person in app.client.call(PEOPLE).people:
         yield person.petname or key_ref(person.id), person.name or ""
 
 
 def _tags(app: App) -> Words:
-    from pkn_cli.client import path_of
-    from pkn_cli.reading import read
-    from pkn_protocol.control.items import Tags
 
-    for tag in read(Tags, app.client.get(path_of("tags"))).tags:
+    for tag in app.client.call(TAGS).tags:
         yield tag.tag, ""
 
 
 def _settings(app: App) -> Words:
-    from pkn_cli.client import path_of
-    from pkn_cli.reading import read
-    from pkn_protocol.control.status import Settings
 
-    for setting in read(Settings, app.client.get(path_of("config"))).settings:
+    for setting in app.client.call(SETTINGS).settings:
         yield setting.key, setting.meaning
 
 
 def _circles(app: App) -> Words:
-    from pkn_cli.client import path_of
-    from pkn_cli.reading import read
-    from pkn_protocol.control.circles import Circles
 
-    for circle in read(Circles, app.client.get(path_of("circles"))).circles:
+    for circle in app.client.call(CIRCLES).circles:
         if circle.joined:
             yield circle.name, "a circle"
 

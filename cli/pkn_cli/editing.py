@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import os
 
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject, read
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
-from pkn_cli.reading import read
 from pkn_cli.writing import text_from_editor
-from pkn_protocol.control.items import ItemDetail, TextState
-
-_FETCH_SECONDS = 60.0
+from pkn_protocol.control.items import ITEM, ItemDetail, TextState
 
 
 def file_given(source: str | None) -> str | None:
@@ -39,7 +36,7 @@ def edited_text(app: App, item: str, act: str) -> tuple[str, str]:
         Failure: the item has no text to edit, or the user changed nothing.
     """
     with StatusLine("fetching", enabled=not app.json):
-        reply: JsonObject = app.client.get(path_of("items", item), seconds=_FETCH_SECONDS)
+        reply: JsonObject = app.client.json(ITEM.of(item))
     detail = read(ItemDetail, reply)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         why = {

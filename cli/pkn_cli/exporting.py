@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.work import FileNote
+from pkn_protocol.control.work import FileNote, Work
 
 _MOST_SAID = 10
 
@@ -31,7 +30,7 @@ def selection(function: Callable[..., None]) -> Callable[..., None]:
 
 def export_folder(
     app: App,
-    form: str,
+    route: Work[Any, ExportSummary],
     folder: str,
     *,
     everybody: bool,
@@ -48,7 +47,7 @@ def export_folder(
     """
     path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
     request = shape(path, everybody, author, tags, None if kind is None else Kind(kind), since)
-    reply = run_work(app, path_of("export", form), to_json(request, defaults=False), "exporting")
+    reply = run_work(app, route, request, "exporting")
     summary = read(ExportSummary, reply)
     if app.json:
         app.print_json(reply)

@@ -7,6 +7,7 @@ import click
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item, numbered_person
+from pkn_protocol.control.people import PERSON
 
 
 def item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
@@ -57,10 +58,9 @@ def people(
 
 
 def _is_petname(app: App, name: str) -> bool:
-    from pkn_cli.client import path_of
 
     try:
-        return app.client.get(path_of("people", name)).get("petname") == name
+        return app.client.json(PERSON.of(name)).get("petname") == name
     except NotRunning:
         raise
     except Failure:

@@ -5,17 +5,15 @@ from __future__ import annotations
 from itertools import groupby
 
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
-from pkn_protocol.control.review import Review
+from pkn_protocol.control.review import RESUME, REVIEW, ResumeRequest, Review
+from pkn_protocol.control.status import STATUS
 
-_READING_SECONDS = 3600.0
-"""On a new machine the daemon reads every file of the followed folders."""
 _KINDS = {
     "person": ("People you trust", "untrust PERSON"),
     "circle": ("Circles", "circle remove CIRCLE PERSON"),
@@ -33,7 +31,7 @@ _KINDS = {
 def review_sharing(app: App, *, yes: bool) -> None:
     """Show what waits, and resume sharing if the user agrees."""
     with StatusLine("looking at what waits", enabled=not app.json):
-        reply = app.client.get(path_of("review"), seconds=_READING_SECONDS)
+        reply = app.client.json(REVIEW)
     review = read(Review, reply)
     if review.waiting and not app.json:
         _print(app, review)
@@ -42,9 +40,7 @@ def review_sharing(app: App, *, yes: bool) -> None:
             yes = True
     if review.waiting and yes:
         with StatusLine("resuming", enabled=not app.json):
-            app.client.ask(
-                "POST", path_of("review"), body={"digest": review.digest}, seconds=_READING_SECONDS
-            )
+            app.client.json(RESUME, ResumeRequest(digest=review.digest))
     if app.json:
         app.print_json({**reply, "waiting": review.waiting and not yes})
     elif not review.waiting:
@@ -60,7 +56,7 @@ def tell_of_pause(app: App) -> None:
 def confirm_old_trust(app: App) -> None:
     """Name readers who may be out of date, and ask before sharing with them."""
     try:
-        warning = app.client.get(path_of("status")).get("old_trust")
+        warning = app.client.json(STATUS).get("old_trust")
     except Failure:
         return  # the command meets the same failure, and reports it
     if warning:

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pkn_cli.client import JsonObject, path_of
 from pkn_cli.context import App
 from pkn_cli.output.people import print_person
 from pkn_cli.output.references import person_ref
-from pkn_cli.reading import read
 from pkn_protocol.control.people import Person
+from pkn_protocol.control.routes import Request, Route
 
 PRINTS = "what your daemon now knows about the person."
 
 
 def change_standing(
-    app: App, person: str, act: str, body: JsonObject | None = None, *, undo: Iterable[str] = ()
+    app: App, route: Route[Request, Person], request: Request | None = None, *, undo: Iterable[str] = ()
 ) -> None:
     """Do `act` (a route of /v1/people) on a person, and print the result. `undo` names the commands that take
     it back.
@@ -23,11 +22,7 @@ def change_standing(
     If the act ended a vouch, trust and vouch are added to `undo`: only a person you trust can have your
     vouch.
     """
-    reply = app.client.ask("POST", path_of("people", person, act), body=body)
-    if app.json:
-        app.print_json(reply)
-        return
-    now = read(Person, reply)
+    now = app.answer(route, request)
     print_person(now, key=False)
     if now.vouch_withdrawn:
         app.note("you no longer vouch for them")

@@ -11,13 +11,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Protocol
 
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.reading import read
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
-from pkn_protocol.control.status import Stopping
+from pkn_protocol.control.status import SHUT_DOWN, STATUS
 
 # Time for a cold disk, or for converting an older store. A normal start takes less than a second.
 START_SECONDS = 60.0
@@ -60,7 +59,7 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
         while time.monotonic() < deadline:
             ended = run.poll()
             try:
-                status = app.client.get(path_of("status"))
+                status = app.client.json(STATUS)
             except Failure as failure:
                 if failure.code not in _NOT_YET:
                     raise
@@ -157,7 +156,7 @@ def stop_daemon(app: App) -> int | None:
         Failure: it does not end.
     """
     try:
-        pid = read(Stopping, app.client.ask("POST", path_of("shutdown"))).pid
+        pid = app.client.call(SHUT_DOWN).pid
     except Starting:
         raise
     except NotRunning:

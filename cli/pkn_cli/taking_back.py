@@ -4,26 +4,31 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject, read
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.terminal import clip, prose_columns
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import AttachmentOutcome, FormerReader, RetractRequest, RetractSummary
+from pkn_protocol.control.work import (
+    RETRACT_ALL,
+    AttachmentOutcome,
+    FormerReader,
+    RetractRequest,
+    RetractSummary,
+)
 
 _MOST_TITLES = 5
 
 
 def planned_retraction(app: App, request: RetractRequest) -> RetractSummary:
     """Ask the daemon which items a request means, without retracting them."""
-    body = {**to_json(request), "dry_run": True}
-    return read(RetractSummary, run_work(app, path_of("retract"), body, "finding the items"))
+    plan = replace(request, dry_run=True)
+    return read(RetractSummary, run_work(app, RETRACT_ALL, plan, "finding the items"))
 
 
 def described(planned: RetractSummary) -> Iterator[str]:
@@ -80,4 +85,4 @@ def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:
     """Retract the items with a status line, and return the summary."""
-    return run_work(app, path_of("retract"), to_json(request), "retracting")
+    return run_work(app, RETRACT_ALL, request, "retracting")

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Any
 
 from pkn_cli.client import JsonObject
 from pkn_cli.context import App
-from pkn_cli.failures import Failure, Interrupted
+from pkn_cli.failures import Interrupted
 from pkn_cli.output.amounts import size
 from pkn_cli.output.progress import StatusLine
+from pkn_protocol.control.routes import Request
+from pkn_protocol.control.work import Work
 
 _GO_ON = "run the same command again to continue"
 
@@ -30,7 +33,13 @@ def interruptible(done: Callable[[], str], hint: str = _GO_ON) -> Iterator[None]
 
 
 def run_work(
-    app: App, path: str, request: JsonObject, what: str, *, hint: str = _GO_ON, in_bytes: bool = False
+    app: App,
+    route: Work[Request, Any],
+    request: Request,
+    what: str,
+    *,
+    hint: str = _GO_ON,
+    in_bytes: bool = False,
 ) -> JsonObject:
     """Start work and return its summary; a status line shows the progress.
 
@@ -47,14 +56,13 @@ def run_work(
         return f"{what}, {done:,} of {total:,} done" if total else f"{what}, {done:,} read, nothing written"
 
     with interruptible(so_far, hint), StatusLine(what, enabled=not app.json) as line:
-        for event in app.client.stream("POST", path, body=request):
+        for event in app.client.lines(route, request):
             if event.get("event") == "summary":
-                summary: JsonObject = event.get("summary") or {}
-                return summary
+                break
             progress = event.get("progress") or {}
             done, total = int(progress.get("done") or 0), progress.get("total")
             if in_bytes and total:
                 line.amount(done, total, f"{size(done)} of {size(total)}")
             else:
                 line.step(done, total, str(progress.get("what") or what))
-    raise Failure("cut-off", "pknd ended before the work was done", "run the same command again to continue")
+    return dict(event["summary"])

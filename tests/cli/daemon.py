@@ -4,17 +4,35 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, is_dataclass
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from socketserver import ThreadingMixIn, UnixStreamServer
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.control.errors import ErrorReply
+from pkn_protocol.control.routes import Route, Stream, all_routes, parameter_name
 from pkn_protocol.control.socket_rules import socket_path
+from pkn_protocol.control.stream import STREAM_KEY
+
+_ROUTES = all_routes().values()
+
+
+def declared(method: str, path: str) -> list[Route[Any, Any]]:
+    """Return the routes of a decoded path, in which a name with a space may have slashes, or raise BadShape."""
+    for reference in ("[^/]+", "[^/]* .*"):
+        if found := [
+            one
+            for one in _ROUTES
+            if one.method == method and re.fullmatch(re.sub("{.*?}", reference, one.path), path)
+        ]:
+            return found
+    raise BadShape(f"no route is declared for {method} {path}")
 
 
 @dataclass(frozen=True)
@@ -87,14 +105,23 @@ class FakeDaemon:
         self._server.server_close()
 
     def on(self, method: str, path: str, reply: object, status: int = 200) -> None:
-        """Answer with a shape, or a JSON value."""
+        """Answer with a shape, or its JSON. Replies of other versions and broken ones go into `answers`."""
         value = reply if isinstance(reply, dict | list) else to_json(reply)
+        route = declared(method, path)[0]
+        assert status >= 400 or not isinstance(route, Stream), f"{route} is a stream"
+        from_json(ErrorReply if status >= 400 else route.reply, value, strict=True)
         self.answers[method, path] = Answer(status, json.dumps(value).encode())
 
     def stream(
         self, method: str, path: str, *events: dict[str, Any], cut: bool = False, held: bool = False
     ) -> None:
-        """Answer with lines of JSON."""
+        """Answer with lines of JSON, which the route must declare."""
+        (route,) = [one for one in declared(method, path) if isinstance(one, Stream)]
+        for event in events:
+            if not route.events:
+                from_json(route.reply, event, strict=True)
+            elif event["event"] != "error" and is_dataclass(shape := route.events[event["event"]]):
+                from_json(shape, event[STREAM_KEY[event["event"]]], strict=True)
         lines = tuple(json.dumps(event).encode() + b"\n" for event in events)
         self.answers[method, path] = Answer(
             lines=lines, media_type="application/x-ndjson", cut=cut, held=held
@@ -106,6 +133,15 @@ class FakeDaemon:
     def body(self) -> Any:
         """The body of the last request."""
         return self.asked[-1].body
+
+
+def _check(asked: Asked, encoded_path: str) -> None:
+    route = declared(asked.method, encoded_path)[-1]
+    known = {route.switch, *map(parameter_name, fields(route.parameters) if route.parameters else ())}
+    if unknown := dict(asked.parameters).keys() - known:
+        raise BadShape(f"{route} has no parameters {unknown}")
+    if route.body:
+        from_json(route.body, asked.body or {}, strict=True)
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -120,6 +156,12 @@ class _Handler(BaseHTTPRequestHandler):
         body = json.loads(data) if data else None
         asked = Asked(self.command, path, parse_qsl(url.query), body)
         self.server.daemon.asked.append(asked)
+        try:
+            _check(asked, url.path)
+        except BadShape as error:
+            refusal = {"error": {"code": "undeclared", "message": str(error)}}
+            self._send(Answer(400, json.dumps(refusal).encode()))
+            return
         time.sleep(self.server.daemon.delays.get((self.command, path), 0))
         missing = {"error": {"code": "no-such-route", "message": f"no {self.command} {path}", "hint": ""}}
         otherwise = self.server.daemon.otherwise or Answer(404, json.dumps(missing).encode())

@@ -98,7 +98,7 @@ def test_an_answer_that_cannot_be_read_is_one_line(run: Run, daemon: FakeDaemon,
 
 
 def test_an_answer_of_another_version_is_one_line(run: Run, daemon: FakeDaemon) -> None:
-    daemon.on("GET", "/v1/status", {"id": "did:key:z6Mk"})
+    daemon.answers["GET", "/v1/status"] = Answer(body=json.dumps({"id": "did:key:z6Mk"}).encode())
     result = run("status")
     assert (result.exit_code, result.stderr.count("\n")) == (1, 1)
     assert "the same version" in result.stderr
@@ -107,7 +107,7 @@ def test_an_answer_of_another_version_is_one_line(run: Run, daemon: FakeDaemon) 
 def test_unknown_keys_of_a_newer_daemon_are_passed_over(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/status", STATUS)
     body = json.loads(daemon.answers["GET", "/v1/status"].body)
-    daemon.on("GET", "/v1/status", {**body, "mood": "good"})
+    daemon.answers["GET", "/v1/status"] = Answer(body=json.dumps({**body, "mood": "good"}).encode())
     assert run("status").exit_code == 0
     assert json.loads(run("status", "--json").stdout)["mood"] == "good"
 

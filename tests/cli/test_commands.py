@@ -88,7 +88,7 @@ def test_recovery_words_are_shown_and_nothing_is_removed_unasked(run: Run, daemo
     daemon.on("POST", "/v1/identity/recovery-words", RecoveryWords(words, False))
     result = run("identity", "recovery-words")
     assert " 1 word1 " in result.stdout and "24 word24" in result.stdout
-    assert [asked.body for asked in daemon.asked] == [{"confirm": False}]
+    assert [asked.body for asked in daemon.asked] == [{}]
     assert "--confirm" in result.stderr
 
 
@@ -650,7 +650,7 @@ def test_import_of_what_is_not_there_names_it(run: Run, daemon: FakeDaemon) -> N
 def test_verify_counts_and_ends_with_0_when_all_is_good(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/verify", {"event": "summary", "summary": to_json(VerifySummary(40, 12))})
     assert run("verify").stdout == "40 records and 12 contents checked\n"
-    assert daemon.body() == {"item": None}
+    assert daemon.body() == {}
     assert ask("verify", "x")["bad"] == []
     assert daemon.body() == {"item": "x"}
 
@@ -698,7 +698,7 @@ def test_trust_without_a_petname_says_how_to_give_one(run: Run, daemon: FakeDaem
         (("untrust", "bea"), "untrust", None),
         (("block", "bea"), "block", None),
         (("unblock", "bea"), "unblock", None),
-        (("vouch", "bea"), "vouch", {"withdraw": False}),
+        (("vouch", "bea"), "vouch", {}),
         (("vouch", "bea", "--withdraw"), "vouch", {"withdraw": True}),
     ],
 )

@@ -32,7 +32,7 @@ def test_a_clean_merge_is_written_at_once(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("POST", "/v1/items/x/merge", DONE)
     result = run("merge", "x", "y", "--title", "T")
     assert result.exit_code == 0 and "Drag" in result.stdout and "merged 2 versions" in result.stderr
-    assert daemon.body() == {"others": ["y"], "text": None, "title": "T"}
+    assert daemon.body() == {"others": ["y"], "title": "T"}
 
 
 def test_a_text_with_marks_is_kept_with_the_command_that_goes_on(

@@ -26,7 +26,7 @@ def test_a_comment_is_sent_as_it_was_typed(run: Run, daemon: FakeDaemon) -> None
         (("comment", "x"), "piped\n", "piped\n"),
     ):
         assert run(*words, text=typed).stdout == "k5wd3nqz7e  Dimples  (comment, public)\n"
-        assert daemon.body() == {"text": text, "reply_to": None, "answer": False}
+        assert daemon.body() == {"text": text}
     run("comment", "x", "--reply", "k5wd", "So")
     assert daemon.body()["reply_to"] == "k5wd"
     assert run("answer", "x", "So").stdout == "k5wd3nqz7e  Dimples  (answer, public)\n"
@@ -64,8 +64,8 @@ def test_ratings_and_tags_say_what_became_of_them(run: Run, daemon: FakeDaemon) 
     assert run("rate", "x", "4").stdout == told("rated 4 of 5")
     assert run("rate", "x", "--remove").stdout == told("rating removed")
     assert run("tag", "x", "a", "b").stdout == told("tagged")
-    assert daemon.body() == {"add": ["a", "b"], "remove": [], "clear": False}
+    assert daemon.body() == {"add": ["a", "b"]}
     assert run("tag", "x", "a", "--remove").stdout == told("tags removed")
-    assert daemon.body() == {"add": [], "remove": ["a"], "clear": False}
+    assert daemon.body() == {"remove": ["a"]}
     run("tag", "x", "--remove")
-    assert daemon.body() == {"add": [], "remove": [], "clear": True}
+    assert daemon.body() == {"clear": True}

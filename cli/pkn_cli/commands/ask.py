@@ -7,22 +7,19 @@ from contextlib import suppress
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import author_name
-from pkn_cli.reading import read
 from pkn_cli.writing import text_given
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.discovering import Experts, WhoRequest
-from pkn_protocol.control.items import Published, PublishRequest
+from pkn_protocol.control.discovering import WHO, Experts, WhoRequest
+from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 
-_PUBLISH_SECONDS = 600.0
 _NAMED = 3
 _WORDS_CHARS = 1_000
 """Most characters of a query that the daemon reads."""
@@ -64,13 +61,8 @@ def ask(
         text=question, title=title, tags=tags, kind=Kind.QUESTION, audience=audience, lang=lang
     )
     with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.ask(
-            "POST", path_of("items"), body=to_json(request, defaults=False), seconds=_PUBLISH_SECONDS
-        )
-    if app.json:
-        app.print_json(reply)
-        return
-    print_published(app, read(Published, reply))
+        reply = app.client.json(PUBLISH, request)
+    print_published(app, app.result(Published, reply))
     # The question is published, also if this fails.
     with suppress(Failure):
         _name_experts(app, question)
@@ -79,7 +71,7 @@ def ask(
 def _name_experts(app: App, question: str) -> None:
     # Punctuation before a word would make a phrase or an exclusion.
     words = " ".join(word.strip("\"-:'") for word in question.split())[:_WORDS_CHARS]
-    reply = app.client.ask("POST", path_of("who"), body=to_json(WhoRequest(words)))
+    reply = app.client.json(WHO, WhoRequest(words))
     others = [one for one in read(Experts, reply).people if one.trust is not Trust.SELF]
     names = [
         author_name(one.author, one.author_name, claimed=one.author_claimed, own=False)

@@ -6,16 +6,14 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.people import standing
 from pkn_cli.output.references import key_ref, person_name
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
 from pkn_cli.standing import PRINTS, change_standing
-from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.people import BLOCK, PERSON, Trust
 
 
 @command("block", prints=PRINTS, examples=["pkn block mallory", "pkn block mallory --yes"])
@@ -30,7 +28,7 @@ def block(app: App, person: str, yes: bool) -> None:
     Undo: pkn unblock; then pkn trust and pkn vouch, if you trusted or vouched for them.
     """
     if not yes and can_ask():
-        found = read(Person, app.client.get(path_of("people", person)))
+        found = app.client.call(PERSON.of(person))
         if found.trust is not Trust.BLOCKED:
             name = person_name(found.petname, found.name) or "no name"
             confirm(
@@ -40,7 +38,7 @@ def block(app: App, person: str, yes: bool) -> None:
             )
         # The full id: the user confirmed this person, and no other.
         person = found.id
-    change_standing(app, person, "block", undo=["unblock"])
+    change_standing(app, BLOCK.of(person), undo=["unblock"])
 
 
 COMMAND = block

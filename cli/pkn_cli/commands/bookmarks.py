@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
@@ -17,8 +16,7 @@ from pkn_cli.output.paging import print_lines
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, prose_columns
 from pkn_cli.output.wrapping import wrap
-from pkn_cli.reading import read
-from pkn_protocol.control.bookmarks import MOST_BOOKMARKS, Bookmark, BookmarkFilter, Bookmarks
+from pkn_protocol.control.bookmarks import BOOKMARKS, MOST_BOOKMARKS, Bookmark, BookmarkFilter
 
 _INDENT = "    "
 _DEFAULT_LIMIT = BookmarkFilter().limit
@@ -48,14 +46,7 @@ def bookmarks(app: App, tags: tuple[str, ...], author: str | None, popular: bool
 
     To add one: pkn publish URL. To search their pages: pkn query WORDS --kind bookmark.
     """
-    parameters = [*(("tag", tag) for tag in tags), ("popular", str(int(popular))), ("limit", str(limit))]
-    if author is not None:
-        parameters.append(("author", author))
-    reply = app.client.get(path_of("bookmarks"), parameters)
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Bookmarks, reply)
+    found = app.answer(BOOKMARKS, BookmarkFilter(tags, author, popular, limit))
     if not found.bookmarks:
         none = f"no bookmarks yet; to add one: {app.typed('publish URL')}"
         app.note("no bookmarks match" if tags or author else none)

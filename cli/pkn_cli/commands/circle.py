@@ -6,7 +6,6 @@ import shlex
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
@@ -14,9 +13,19 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.circles import Circle, CircleMember, CircleRequest, Circles
-from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.circles import (
+    ADD_TO_CIRCLE,
+    CIRCLE,
+    CIRCLES,
+    DELETE_CIRCLE,
+    JOIN_CIRCLE,
+    LEAVE_CIRCLE,
+    NEW_CIRCLE,
+    REMOVE_FROM_CIRCLE,
+    Circle,
+    CircleMember,
+    CircleRequest,
+)
 
 
 @click.group("circle", cls=DefaultGroup, default="list")
@@ -40,7 +49,7 @@ def new(app: App, name: str, people: tuple[str, ...]) -> None:
     They need not trust each other. What a member publishes to the circle goes to all of them. People who
     trust you see the circle at once; others have to join it.
     """
-    _act(app, name, "new", CircleRequest(people))
+    _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people)))
 
 
 @command(
@@ -50,11 +59,7 @@ def new(app: App, name: str, people: tuple[str, ...]) -> None:
 )
 def list_circles(app: App) -> None:
     """List the circles that you are in."""
-    reply = app.client.get(path_of("circles"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Circles, reply).circles
+    found = app.answer(CIRCLES).circles
     joined = [one for one in found if one.joined]
     if joined:
         print_table(
@@ -81,11 +86,7 @@ def list_circles(app: App) -> None:
 @click.argument("name")
 def show(app: App, name: str) -> None:
     """Show who is in a circle."""
-    reply = app.client.get(path_of("circles", name))
-    if app.json:
-        app.print_json(reply)
-    else:
-        _print(app, read(Circle, reply))
+    _print(app, app.answer(CIRCLE.of(name)))
 
 
 @command(
@@ -101,8 +102,8 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool) -> None:
 
     They read what is published from now on. With --past they also read what is in the circle already.
     """
-    _act(app, name, "add", CircleRequest(people, past))
-    if past and not app.json:
+    _changed(app, app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past)))
+    if past:
         app.note(old_versions_note(app))
 
 
@@ -114,7 +115,7 @@ def remove(app: App, name: str, people: tuple[str, ...]) -> None:
 
     They get nothing that is published from now on. They keep what they have.
     """
-    _act(app, name, "remove", CircleRequest(people))
+    _changed(app, app.answer(REMOVE_FROM_CIRCLE.of(name), CircleRequest(people)))
 
 
 @command("delete", prints="the name of the circle.", examples=["pkn circle delete garden"])
@@ -124,7 +125,7 @@ def delete(app: App, name: str) -> None:
 
     Its members get nothing new, and keep what they have. Your items stay on this machine.
     """
-    _act(app, name, "delete")
+    _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
 
 
 @command("leave", prints="the name of the circle.", examples=["pkn circle leave garden"])
@@ -134,7 +135,7 @@ def leave(app: App, name: str) -> None:
 
     Nothing of it reaches you any more. Its owner still sees you in the list. Undo: pkn circle join.
     """
-    _act(app, name, "leave")
+    _changed(app, app.answer(LEAVE_CIRCLE.of(name)), "left")
 
 
 @command("join", prints="the circle's name and its people.", examples=["pkn circle join garden"])
@@ -145,18 +146,12 @@ def join(app: App, name: str) -> None:
     A circle of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
     another person's circle only after you have joined it.
     """
-    _act(app, name, "join")
+    _changed(app, app.answer(JOIN_CIRCLE.of(name)))
 
 
-def _act(app: App, name: str, act: str, request: CircleRequest | None = None) -> None:
-    body = None if request is None else to_json(request)
-    reply = app.client.ask("POST", path_of("circles", name, act), body=body)
-    if app.json:
-        app.print_json(reply)
-        return
-    changed = read(Circle, reply)
-    if act in ("delete", "leave"):
-        app.say(f"You have {'deleted' if act == 'delete' else 'left'} {harmless(changed.name)}")
+def _changed(app: App, changed: Circle, ended: str = "") -> None:
+    if ended:
+        app.say(f"You have {ended} {harmless(changed.name)}")
     else:
         _print(app, changed)
     for warning in changed.warnings:

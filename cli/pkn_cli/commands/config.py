@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip, columns
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.status import Setting, SettingRequest, Settings
+from pkn_protocol.control.routes import Route
+from pkn_protocol.control.status import (
+    SET_SETTING,
+    SETTING,
+    SETTINGS,
+    UNSET_SETTING,
+    Setting,
+    SettingRequest,
+    Settings,
+)
 
 # Limit on a terminal, which leaves room for the meaning. `pkn config get` shows the whole value.
 _VALUE_COLUMNS = 24
@@ -34,10 +43,7 @@ def config() -> None:
 )
 def list_settings(app: App) -> None:
     """List all settings."""
-    reply, _ = _ask(app, "list")
-    if app.json:
-        app.print_json(reply)
-        return
+    reply, _ = _ask(app, SETTINGS, "list")
     print_table(
         ["setting", "value", "from", "meaning"],
         [
@@ -47,7 +53,7 @@ def list_settings(app: App) -> None:
                 one.source.value,
                 one.meaning,
             ]
-            for one in read(Settings, reply).settings
+            for one in app.result(Settings, reply).settings
         ],
         flexible=3,
     )
@@ -57,11 +63,8 @@ def list_settings(app: App) -> None:
 @click.argument("key")
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
-    reply, _ = _ask(app, "get", key)
-    if app.json:
-        app.print_json(reply)
-    else:
-        app.say(harmless(read(Setting, reply).value))
+    reply, _ = _ask(app, SETTING, "get", key)
+    app.say(harmless(app.result(Setting, reply).value))
 
 
 @command("set", prints="the setting with its new value.", examples=["pkn config set default_audience public"])
@@ -69,7 +72,7 @@ def get_setting(app: App, key: str) -> None:
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
     """Change a setting."""
-    _show_changed(app, *_ask(app, "set", key, value))
+    _show_changed(app, *_ask(app, SET_SETTING, "set", key, value))
 
 
 @command(
@@ -78,16 +81,13 @@ def set_setting(app: App, key: str, value: str) -> None:
 @click.argument("key")
 def unset_setting(app: App, key: str) -> None:
     """Reset a setting to its default."""
-    _show_changed(app, *_ask(app, "unset", key))
+    _show_changed(app, *_ask(app, UNSET_SETTING, "unset", key))
 
 
-def _ask(app: App, act: str, *words: str) -> tuple[JsonObject, bool]:
+def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonObject, bool]:
     """Ask the daemon, or the settings file if none runs. Return the reply, and whether a daemon runs."""
-    key = words[:1]
-    body = to_json(SettingRequest(words[1])) if act == "set" else None
     try:
-        method = {"set": "PUT", "unset": "DELETE"}.get(act, "GET")
-        return app.client.ask(method, path_of("config", *key), body=body), True
+        return app.client.json(route.of(*words[:1]), *map(SettingRequest, words[1:])), True
     except NotRunning:
         from pkn_cli.offline import settings_offline
 
@@ -95,10 +95,7 @@ def _ask(app: App, act: str, *words: str) -> tuple[JsonObject, bool]:
 
 
 def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
-    if app.json:
-        app.print_json(reply)
-        return
-    setting = read(Setting, reply)
+    setting = app.result(Setting, reply)
     app.say(f"{harmless(setting.key)} = {harmless(setting.value)}")
     if setting.needs_restart and running:
         app.note(f"the new value applies from the next start on: {app.typed('down')}, then {app.typed('up')}")

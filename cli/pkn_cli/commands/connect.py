@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.commands.peers import print_peer
 from pkn_cli.context import App
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.people import ConnectRequest, Peer, Trust
+from pkn_protocol.control.people import CONNECT, ConnectRequest, Trust
 
 
 @command(
@@ -32,16 +29,10 @@ def connect(app: App, address: str, identifier: str | None) -> None:
     """
     request = ConnectRequest(address, identifier)
     with StatusLine(f"connecting to {address}", enabled=not app.json):
-        reply = app.client.ask("POST", path_of("peers", "connect"), body=to_json(request))
-    if app.json:
-        app.print_json(reply)
-    else:
-        peer = read(Peer, reply)
-        print_peer(peer)
-        if peer.trust is Trust.NONE:
-            app.note(
-                f"to trust them: {app.typed('trust NAME')}; to see names and keys: {app.typed('people')}"
-            )
+        peer = app.answer(CONNECT, request)
+    print_peer(peer)
+    if peer.trust is Trust.NONE:
+        app.note(f"to trust them: {app.typed('trust NAME')}; to see names and keys: {app.typed('people')}")
 
 
 COMMAND = connect

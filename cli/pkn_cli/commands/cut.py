@@ -6,19 +6,15 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import widening
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.editing import edited_text, file_given
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.reading import read
 from pkn_cli.writing import text_from_stdin
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.items import Published
-from pkn_protocol.control.pages import CutRequest
-
-_CUT_SECONDS = 600.0
+from pkn_protocol.control.pages import CUT, CutRequest
 
 
 @command(
@@ -42,26 +38,16 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     your own sealed item keeps its readers. More readers need your yes, and do not get the item's title
     and tags.
     """
-    request = CutRequest(
-        path=file_given(source),
-        text=text_from_stdin() if source == "-" else None,
-        title=title,
-        audience=audience,
-    )
-    body = to_json(request, defaults=False)
+    path, text = file_given(source), text_from_stdin() if source == "-" else None
     if source is None:
-        item, body["text"] = edited_text(app, item, "cut")
+        item, text = edited_text(app, item, "cut")
 
     def send(widen: bool) -> JsonObject:
         with StatusLine("publishing", enabled=not app.json):
-            wanted = {**body, "widen": True} if widen else body
-            return app.client.ask("POST", path_of("items", item, "cut"), body=wanted, seconds=_CUT_SECONDS)
+            return app.client.json(CUT.of(item), CutRequest(path, text, title, audience, widen))
 
     reply = widening(send, yes=yes)
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_published(app, read(Published, reply))
+    print_published(app, app.result(Published, reply))
 
 
 COMMAND = cut

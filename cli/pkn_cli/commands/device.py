@@ -5,7 +5,6 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.commands.device_remove import remove
 from pkn_cli.context import App
@@ -14,16 +13,17 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
 from pkn_cli.words import with_words
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.devices import (
+    DEVICES,
+    DUPLICATES,
+    INVITE_DEVICE,
+    RENAME_DEVICE,
     Duplicates,
     DuplicatesRequest,
     InviteDeviceRequest,
     OwnDevice,
-    OwnDevices,
     RenameDeviceRequest,
 )
 from pkn_protocol.control.invitations import Invitation
@@ -55,26 +55,16 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
     of your identity is off this machine, the command asks for your 24 recovery words, or reads them from
     standard input. Undo: pkn invite remove.
     """
-    path = path_of("devices", "invitations")
     reply = with_words(
-        lambda words: app.client.ask(
-            "POST", path, body=to_json(InviteDeviceRequest(minutes, addresses, words))
-        )
+        lambda words: app.client.json(INVITE_DEVICE, InviteDeviceRequest(minutes, addresses, words))
     )
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_invitation(app, read(Invitation, reply))
+    print_invitation(app, app.result(Invitation, reply))
 
 
 @command("list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"])
 def list_devices(app: App) -> None:
     """List your machines."""
-    reply = app.client.get(path_of("devices"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(OwnDevices, reply).devices
+    found = app.answer(DEVICES).devices
     rows = [[one.id[:8], harmless(one.name), _state(one), ago(one.added)] for one in found]
     print_table(["id", "name", "state", "added"], rows, flexible=1, spare=(3,))
 
@@ -101,11 +91,7 @@ def rename(app: App, ref: str, name: str) -> None:
 
     DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
     """
-    reply = app.client.ask("PUT", path_of("devices", ref, "name"), body=to_json(RenameDeviceRequest(name)))
-    if app.json:
-        app.print_json(reply)
-        return
-    one = read(OwnDevice, reply)
+    one = app.answer(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
     app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
 
 
@@ -121,11 +107,8 @@ def duplicates(app: App, retract: bool) -> None:
     Run it on the machine that imported later, after the two have met. With --retract its files continue the
     items of the other machine. A copy with edits, remarks or links to it stays.
     """
-    reply = run_work(app, path_of("devices", "duplicates"), to_json(DuplicatesRequest(retract)), "comparing")
-    if app.json:
-        app.print_json(reply)
-        return
-    found, fate = read(Duplicates, reply).duplicates, "retracted" if retract else "spare"
+    reply = run_work(app, DUPLICATES, DuplicatesRequest(retract), "comparing")
+    found, fate = app.result(Duplicates, reply).duplicates, "retracted" if retract else "spare"
     if not found:
         app.note("no file of this machine is two items")
         return

@@ -9,7 +9,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
@@ -18,13 +18,13 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
 from pkn_cli.words import with_words
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceRequest, SignedRecord
-
-_SECONDS = 600.0
-"""The daemon reads every record of the device."""
+from pkn_protocol.control.device_removal import (
+    REMOVE_DEVICE,
+    RemovedDevice,
+    RemoveDeviceRequest,
+    SignedRecord,
+)
 
 
 @command(
@@ -64,10 +64,7 @@ def remove(
         _confirm(planned)
         ref, request = planned.id, replace(request, as_of=planned.as_of)
     reply = with_words(lambda words: _ask(app, ref, replace(request, words=words)))
-    if app.json:
-        app.print_json(reply)
-        return
-    done = read(RemovedDevice, reply)
+    done = app.result(RemovedDevice, reply)
     app.say(f"{harmless(done.name)} is removed: {_numbers(done)}")
     app.say(f"The people you trust get new keys: {harmless(', '.join(done.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
@@ -76,9 +73,7 @@ def remove(
 
 def _ask(app: App, ref: str, request: RemoveDeviceRequest) -> JsonObject:
     with StatusLine("going through its records", enabled=not app.json):
-        return app.client.ask(
-            "POST", path_of("devices", ref, "remove"), body=to_json(request), seconds=_SECONDS
-        )
+        return app.client.json(REMOVE_DEVICE.of(ref), request)
 
 
 def _confirm(planned: RemovedDevice) -> None:

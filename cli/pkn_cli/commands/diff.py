@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import moment
@@ -15,11 +14,8 @@ from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name
 from pkn_cli.output.terminal import bold
-from pkn_cli.reading import read
 from pkn_protocol.control.items import Version
-from pkn_protocol.control.pages import Changes
-
-_DIFF_SECONDS = 60.0
+from pkn_protocol.control.pages import CHANGES, Comparison
 
 
 @command(
@@ -36,13 +32,8 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
     A and B are version numbers or references from pkn history. Without B the command compares A with the
     current version. Without both it shows the last change.
     """
-    named = [(name, text) for name, text in (("before", before), ("after", after)) if text is not None]
     with StatusLine("fetching", enabled=not app.json):
-        reply = app.client.get(path_of("items", item, "changes"), named, seconds=_DIFF_SECONDS)
-    if app.json:
-        app.print_json(reply)
-        return
-    changes = read(Changes, reply)
+        changes = app.answer(CHANGES.of(item), Comparison(before=before, after=after))
     lines = [f"{_called(changes.before)} → {_called(changes.after)}"]
     if changes.before.title != changes.after.title:
         lines.append(f"title: {title_of(changes.before.title)} → {title_of(changes.after.title)}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.diagnosis import daemon, machine
@@ -13,11 +12,10 @@ from pkn_cli.failures import AlreadyTold, Failure, NotRunning
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields
-from pkn_cli.reading import read
 from pkn_cli.service.manager import installed
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import Peers
-from pkn_protocol.control.status import Alert, Alerts, Status
+from pkn_protocol.control.people import PEERS
+from pkn_protocol.control.status import ALERTS, STATUS, Alert
 
 
 @command(
@@ -57,7 +55,7 @@ def _findings(app: App) -> Iterator[Finding]:
         yield Finding("home", f"there is none in {app.home}", app.typed("up"))
         return
     try:
-        status = read(Status, app.client.get(path_of("status")))
+        status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.state(status, app.typed)
         yield from (Finding(one.code, one.text, one.next) for one in _alerts(app))
@@ -66,7 +64,7 @@ def _findings(app: App) -> Iterator[Finding]:
         if status.removed:
             yield daemon.removal(app.typed)
         else:
-            yield from daemon.network(read(Peers, app.client.get(path_of("peers"))), app.typed)
+            yield from daemon.network(app.client.call(PEERS), app.typed)
     except NotRunning as failure:
         yield Finding("daemon", failure.message, app.typed("up"))
         yield machine.clock(app.home)
@@ -79,7 +77,7 @@ def _findings(app: App) -> Iterator[Finding]:
 
 def _alerts(app: App) -> tuple[Alert, ...]:
     try:
-        return read(Alerts, app.client.get(path_of("alerts"))).alerts
+        return app.client.call(ALERTS).alerts
     except Failure as failure:
         # An older daemon has no alerts.
         if failure.code == ErrorCode.NO_SUCH_ROUTE:

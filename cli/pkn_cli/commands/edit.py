@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
@@ -13,15 +14,11 @@ from pkn_cli.editing import edited_text, file_given
 from pkn_cli.failures import Failure
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.reading import read
 from pkn_cli.writing import text_from_editor, text_from_stdin
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.control.items import EDIT, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.references import VERSION_MARK
-
-_EDIT_SECONDS = 600.0
 
 
 @command(
@@ -78,26 +75,21 @@ def edit(
         kind=None if kind is None else Kind(kind),
         restore=source is None and VERSION_MARK in item,
     )
-    body = to_json(change, defaults=False)
     if change == EditRequest():
         if (comment := comment_named(app, item)) is not None:
-            item, body["text"] = comment.id, text_from_editor(comment.text)
+            item, change = comment.id, EditRequest(text=text_from_editor(comment.text))
         else:
-            item, body["text"] = edited_text(app, item, "edit")
-            body["base"] = item
+            item, text = edited_text(app, item, "edit")
+            change = EditRequest(text=text, base=item)
     with StatusLine("publishing", enabled=not app.json):
-        path = path_of("items", item)
         try:
-            reply = app.client.ask("PUT", path, body=body, seconds=_EDIT_SECONDS)
+            reply = app.client.json(EDIT.of(item), change)
         except Failure as failure:
-            if failure.code != ErrorCode.BAD_REQUEST or body.pop("base", None) is None:
+            if failure.code != ErrorCode.BAD_REQUEST or change.base is None:
                 raise
             # A daemon from before an update does not know the key.
-            reply = app.client.ask("PUT", path, body=body, seconds=_EDIT_SECONDS)
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_published(app, read(Published, reply))
+            reply = app.client.json(EDIT.of(item), replace(change, base=None))
+    print_published(app, app.result(Published, reply))
 
 
 COMMAND = edit

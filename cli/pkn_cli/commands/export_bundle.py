@@ -7,16 +7,14 @@ import os
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.exporting import finish_export, selection, tell_of_earlier
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.exporting import BundleRequest, BundleWritten
+from pkn_protocol.control.exporting import EXPORT_BUNDLE, BundleRequest, BundleWritten
 from pkn_protocol.control.kinds import Kind
 
 
@@ -57,7 +55,7 @@ def export_bundle(
         kind=None if kind is None else Kind(kind),
         since=since,
     )
-    reply = run_work(app, path_of("export", "bundle"), to_json(request, defaults=False), "packing")
+    reply = run_work(app, EXPORT_BUNDLE, request, "packing")
     summary = read(BundleWritten, reply)
     if app.json:
         app.print_json(reply)

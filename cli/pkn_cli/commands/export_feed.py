@@ -7,17 +7,14 @@ from typing import Any
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.exporting import tell_of_earlier
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest
+from pkn_protocol.control.feeds import EXPORT_FEED, ExportedFeed, ExportFeedRequest
 
 
 @command(
@@ -42,11 +39,8 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
     path = os.path.abspath(file)  # noqa: PTH100 - links are the daemon's to judge
     base = f"{base.rstrip('/')}/" if base else ""
     request = ExportFeedRequest(path, choice_of(**chosen), base)
-    reply = run_work(app, path_of("export", "feed"), to_json(request, defaults=False), "exporting")
-    if app.json:
-        app.print_json(reply)
-        return
-    done = read(ExportedFeed, reply)
+    reply = run_work(app, EXPORT_FEED, request, "exporting")
+    done = app.result(ExportedFeed, reply)
     media = (
         f", and {count(done.media, 'file')} in {harmless(os.path.relpath(done.folder))}"
         if done.folder

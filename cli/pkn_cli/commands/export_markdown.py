@@ -9,6 +9,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.exporting import export_folder, selection
+from pkn_protocol.control.exporting import EXPORT_MARKDOWN
 
 
 @command(
@@ -30,4 +31,4 @@ def export_markdown(app: App, folder: str, **chosen: Any) -> None:
 
     pkn import DIR makes the same items in another home, for the same readers.
     """
-    export_folder(app, "markdown", folder, **chosen)
+    export_folder(app, EXPORT_MARKDOWN, folder, **chosen)

@@ -10,7 +10,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.exporting import export_folder, selection
-from pkn_protocol.control.exporting import SiteRequest
+from pkn_protocol.control.exporting import EXPORT_SITE, SiteRequest
 
 
 @command(
@@ -30,5 +30,7 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
 
     Export to the same folder again to bring it up to date. Pages keep their addresses.
     """
-    if not export_folder(app, "site", folder, shape=partial(SiteRequest, title=title, base=base), **chosen):
+    if not export_folder(
+        app, EXPORT_SITE, folder, shape=partial(SiteRequest, title=title, base=base), **chosen
+    ):
         app.note(f"a site has only public items; publish one with: {app.typed('publish FILE --to public')}")

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.commands.feed_get import get
 from pkn_cli.context import App
@@ -18,30 +18,30 @@ from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
 from pkn_cli.saving import save
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.feeds import (
+    ADD_FEED,
+    FEEDS,
+    FEEDS_AS_OPML,
+    REFRESH_FEEDS,
+    REMOVE_FEED,
+    SERVE_FEED,
+    SERVED_FEEDS,
+    STOP_FEED,
     AddedFeeds,
     AddFeedRequest,
     Feed,
     FeedChoice,
-    FeedList,
-    Feeds,
+    FeedRemoval,
     RefreshedFeeds,
     RefreshFeedsRequest,
-    RemovedFeed,
-    ServedFeed,
-    ServedFeeds,
 )
 
 _LIST_ENDINGS = (".opml", ".xml")
 _TIME = re.compile(r"([0-9]{1,5})(m|h|d)")
 _UNITS = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _MOST_SAID = 10
-_SECONDS = 180.0
-"""A slow site, and a large feed to read."""
 
 
 class _Time(click.ParamType[int]):
@@ -91,7 +91,7 @@ def _add(app: App, source: str, tags: tuple[str, ...], every: int | None) -> obj
         request = AddFeedRequest(path=os.path.abspath(source), tags=tags, every=every)  # noqa: PTH100
     else:
         request = AddFeedRequest(address=source, tags=tags, every=every)
-    reply = app.client.ask("POST", path_of("feeds"), body=to_json(request, defaults=False), seconds=_SECONDS)
+    reply = app.client.json(ADD_FEED, request)
     if not app.json:
         print_added(app, read(AddedFeeds, reply), is_list=request.path is not None)
     return reply
@@ -128,11 +128,7 @@ def _is_file(source: str) -> bool:
 )
 def list_feeds(app: App) -> None:
     """List your feeds."""
-    reply = app.client.get(path_of("feeds"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Feeds, reply).feeds
+    found = app.answer(FEEDS).feeds
     if not found:
         app.note(f"you follow no feed; to follow one: {app.typed('feed add URL')}")
         return
@@ -173,8 +169,7 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
     FEED is a number of pkn feed list, an address, or a part of a title. A site that has asked for a pause is
     left alone until then, and so is a feed that failed five times within its last hour.
     """
-    request = to_json(RefreshFeedsRequest(feeds), defaults=False)
-    reply = run_work(app, path_of("feeds", "refresh"), request, "looking at feeds")
+    reply = run_work(app, REFRESH_FEEDS, RefreshFeedsRequest(feeds), "looking at feeds")
     done = read(RefreshedFeeds, reply)
     if app.json:
         app.print_json(reply)
@@ -202,11 +197,7 @@ def remove(app: App, feed: str, entries: bool) -> None:
     Without --entries its entries stay until they expire. Those that you tagged, rated, commented on or edited
     always stay.
     """
-    reply = app.client.ask("DELETE", path_of("feeds", feed), [("entries", "1")] if entries else [])
-    if app.json:
-        app.print_json(reply)
-        return
-    gone = read(RemovedFeed, reply)
+    gone = app.answer(REMOVE_FEED.of(feed), FeedRemoval(entries))
     with_them = f", with {count(gone.retracted, 'entry', 'entries')}" if gone.retracted else ""
     app.say(f"{harmless(gone.feed.title)} is removed{with_them}; it was at {harmless(gone.feed.url)}")
 
@@ -222,11 +213,7 @@ def export(app: App, file: str | None) -> None:
 
     Other readers of feeds import it, and so does pkn feed add.
     """
-    reply = app.client.get(path_of("feeds", "opml"))
-    if app.json:
-        app.print_json(reply)
-        return
-    opml = read(FeedList, reply).opml
+    opml = app.answer(FEEDS_AS_OPML).opml
     if file is None:
         click.echo(opml, nl=False)
         return
@@ -251,25 +238,14 @@ def serve(app: App, listing: bool, stop: int | None, **chosen: Any) -> None:
     """
     if listing:
         _list_served(app)
-        return
-    path = path_of("served-feeds") if stop is None else path_of("served-feeds", str(stop))
-    if stop is not None:
-        reply = app.client.ask("DELETE", path)
+    elif stop is not None:
+        app.say(f"feed {app.answer(STOP_FEED.of(stop)).number} is no longer served")
     else:
-        reply = app.client.ask("POST", path, body=to_json(choice_of(**chosen), defaults=False))
-    if app.json:
-        app.print_json(reply)
-        return
-    served = read(ServedFeed, reply)
-    app.say(served.address if stop is None else f"feed {served.number} is no longer served")
+        app.say(app.answer(SERVE_FEED, choice_of(**chosen)).address)
 
 
 def _list_served(app: App) -> None:
-    reply = app.client.get(path_of("served-feeds"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(ServedFeeds, reply).feeds
+    found = app.answer(SERVED_FEEDS).feeds
     if not found:
         app.note(f"no feed is served; to serve your public items: {app.typed('feed serve')}")
         return

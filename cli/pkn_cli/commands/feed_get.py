@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import size
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import accent, bold
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.feeds import Download, DownloadRequest
+from pkn_protocol.control.feeds import DOWNLOAD, Download, DownloadRequest
 
 
 @command("get", prints="reference, title and size of the recording.", examples=["pkn feed get h2kq7xmv3a"])
@@ -28,13 +25,8 @@ def get(app: App, item: str, number: int) -> None:
     It becomes a private item, which expires when the entry would. pkn open plays it, and pkn get --save makes
     a file of it.
     """
-    request = to_json(DownloadRequest(item, number))
-    reply = run_work(
-        app, path_of("feeds", "download"), request, "downloading", hint="nothing was kept", in_bytes=True
-    )
-    if app.json:
-        app.print_json(reply)
-        return
-    done = read(Download, reply)
+    request = DownloadRequest(item, number)
+    reply = run_work(app, DOWNLOAD, request, "downloading", hint="nothing was kept", in_bytes=True)
+    done = app.result(Download, reply)
     app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
     app.note(f"to play it: {app.typed(f'open {item_ref(done.item)}')}")

@@ -5,19 +5,19 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.commands.import_ import absolute_path, ask, finish, run_import, run_widening, show_plan
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
 from pkn_cli.output.folders import readers, show_folder, show_folders
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
 from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
+    FOLDERS,
+    FOLLOW,
     MOST_REST_S,
     FollowedFolder,
-    FollowedFolders,
     FollowRequest,
 )
 from pkn_protocol.control.work import ImportRequest, ImportSummary
@@ -57,7 +57,7 @@ def follow(
     if folder is None:
         if audience is not None or rest is not None or dry_run:
             raise click.UsageError("name the folder to follow", click.get_current_context())
-        show_folders(app, app.client.get(path_of("folders")))
+        show_folders(app)
         return
     path = absolute_path(folder)
     if audience is None and rest is None and not dry_run and (known := _followed(app, path)) is not None:
@@ -75,7 +75,7 @@ def follow(
         if planned.imported:
             ask(planned, "Import, and publish later changes?")
             yes = any(one.widened for one in planned.left)
-    reply = run_widening(app, "folders", FollowRequest(path, audience, rest, widen=yes), "importing")
+    reply = run_widening(app, FOLLOW, FollowRequest(path, audience, rest, widen=yes), "importing")
     known = _followed(app, path)
     if known is not None:
         app.note(
@@ -89,7 +89,7 @@ def _followed(app: App, path: str) -> FollowedFolder | None:
     """Return a followed folder by its path; None if it is not followed."""
     import os
 
-    found = read(FollowedFolders, app.client.get(path_of("folders"))).folders
+    found = app.client.call(FOLDERS).folders
     return next((one for one in found if one.path in (path, os.path.realpath(path))), None)
 
 

@@ -10,7 +10,7 @@ import sys
 import click
 
 from pkn_cli.asking import confirm
-from pkn_cli.client import Content, path_of
+from pkn_cli.client import Content
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -19,9 +19,8 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_cli.reading import read
 from pkn_cli.saving import safe_name, save, save_new
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 
 _MOST_SECONDS = 600.0
 _DEFAULT_SECONDS = 30.0
@@ -66,10 +65,9 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
     if output is not None and not force:
         _spare(app, item, output)
     name = _own_name(app, item) if own_name else ""
-    parameters = [("timeout_ms", str(max(round(timeout * 1000), 1)))]
     with (
         StatusLine("fetching", enabled=not app.json) as line,
-        app.client.content(path_of("items", item, "payload"), parameters) as content,
+        app.client.open(PAYLOAD.of(item), Wait(max(round(timeout * 1000), 1))) as content,
     ):
         if own_name:
             output = save_new(name, line.watched(content.pieces(), content.size))
@@ -89,7 +87,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
 
 def _own_name(app: App, item: str) -> str:
     """Return the name of the file that the item came from, else its title with the suffix of its type."""
-    detail = read(ItemDetail, app.client.get(path_of("items", item), [("fetch", "0")]))
+    detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     if detail.name:
         return safe_name(detail.name)
     import mimetypes

@@ -6,7 +6,6 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count, moment, size
@@ -15,12 +14,10 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, version_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
-from pkn_protocol.control.items import History
-from pkn_protocol.control.pages import Dropped
+from pkn_protocol.control.items import HISTORY
+from pkn_protocol.control.pages import DROP_HISTORY
 from pkn_protocol.control.references import VERSION_MARK
 
-_DROP_SECONDS = 600.0
 _HIDDEN = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: not by its author",
@@ -51,11 +48,7 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
     if drop_old:
         _drop_old(app, item, ask=not yes and can_ask())
         return
-    reply = app.client.get(path_of("items", item, "history"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(History, reply)
+    found = app.answer(HISTORY.of(item))
     print_table(
         ["version", "number", "written", "author", "title", "size", ""],
         [
@@ -81,16 +74,11 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
 
 
 def _drop_old(app: App, item: str, *, ask: bool) -> None:
-    path = path_of("items", item, "history")
     if ask:
-        title = title_of(read(History, app.client.get(path)).versions[0].title)
+        title = title_of(app.client.call(HISTORY.of(item)).versions[0].title)
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
-        reply = app.client.ask("DELETE", path, seconds=_DROP_SECONDS)
-    if app.json:
-        app.print_json(reply)
-        return
-    dropped = read(Dropped, reply)
+        dropped = app.answer(DROP_HISTORY.of(item))
     app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
     for warning in dropped.warnings:
         app.note(f"pkn: {warning}")

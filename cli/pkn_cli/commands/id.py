@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields
-from pkn_cli.reading import read
-from pkn_protocol.control.status import Identity
+from pkn_protocol.control.status import IDENTITY
 
 
 def show_identity(app: App) -> None:
     """Print the user's identity, for `pkn id` and `pkn identity show`."""
-    reply = app.client.get(path_of("identity"))
-    if app.json:
-        app.print_json(reply)
-        return
-    identity = read(Identity, reply)
+    identity = app.answer(IDENTITY)
     print_fields(
         [
             ("name", harmless(identity.name)),

@@ -5,14 +5,11 @@ from __future__ import annotations
 import click
 
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.commands.id import show_identity
 from pkn_cli.context import App
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.status import RecoveryWords, RecoveryWordsRequest
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 
 
 @click.group("identity", cls=DefaultGroup, default="show")
@@ -55,13 +52,7 @@ def recovery_words(app: App, confirmed: bool) -> None:
     if confirmed:
         _remove(app)
         return
-    reply = app.client.ask(
-        "POST", path_of("identity", "recovery-words"), body=to_json(RecoveryWordsRequest())
-    )
-    if app.json:
-        app.print_json(reply)
-        return
-    words = (read(RecoveryWords, reply).words or "").split()
+    words = (app.answer(RECOVERY_WORDS, RecoveryWordsRequest()).words or "").split()
     for first in range(0, len(words), 4):
         app.say(
             "  ".join(
@@ -79,15 +70,11 @@ def recovery_words(app: App, confirmed: bool) -> None:
 
 
 def _remove(app: App) -> None:
-    request = to_json(RecoveryWordsRequest(confirm=True))
-    reply = app.client.ask("POST", path_of("identity", "recovery-words"), body=request)
-    if app.json:
-        app.print_json(reply)
-    else:
-        app.advise(
-            "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
-            "the loss of this machine, and open your backups."
-        )
+    app.answer(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
+    app.advise(
+        "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
+        "the loss of this machine, and open your backups."
+    )
 
 
 identity.add_command(show)

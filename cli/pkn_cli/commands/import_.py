@@ -6,12 +6,13 @@ import os
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Any
 
 import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Exit, Failure
@@ -21,18 +22,18 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, is_terminal, prose_columns
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.work import (
     HIDDEN,
+    IMPORT,
     FailedFile,
     IgnoredFile,
     ImportRequest,
     ImportSummary,
     LeftItem,
     RetractRequest,
+    Work,
 )
 
 # Most lines about single files; --json has all of them.
@@ -122,15 +123,15 @@ def absolute_path(path: str) -> str:
 
 
 def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]:
-    return run_widening(app, "import", request, what)
+    return run_widening(app, IMPORT, request, what)
 
 
 def run_widening(
-    app: App, route: str, request: ImportRequest | FollowRequest, what: str
+    app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, what: str
 ) -> dict[str, object]:
     """Run an import. An older daemon does not know `widen`, and needs none."""
     try:
-        return run_work(app, path_of(route), to_json(request, defaults=False), what)
+        return run_work(app, route, request, what)
     except Failure as failure:
         if not request.widen or "unknown key 'widen'" not in failure.message:
             raise

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -16,10 +16,15 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_name
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.invitations import Invitation, Invitations, InvitationState, InviteRequest
+from pkn_protocol.control.invitations import (
+    INVITATIONS,
+    INVITE,
+    REMOVE_INVITATION,
+    Invitation,
+    InvitationState,
+    InviteRequest,
+)
 
 
 @click.group("invite", cls=DefaultGroup, default="new")
@@ -57,12 +62,9 @@ def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, .
     """
     request = InviteRequest(minutes, name, addresses)
     with StatusLine("asking your router for a port", enabled=not app.json):
-        reply = app.client.ask("POST", path_of("invitations"), body=to_json(request))
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_invitation(app, read(Invitation, reply))
-        app.note(old_versions_note(app))
+        reply = app.client.json(INVITE, request)
+    print_invitation(app, app.result(Invitation, reply))
+    app.note(old_versions_note(app))
 
 
 @command(
@@ -75,11 +77,7 @@ def list_invitations(app: App) -> None:
 
     Used and expired ones are listed for a month.
     """
-    reply = app.client.get(path_of("invitations"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Invitations, reply).invitations
+    found = app.answer(INVITATIONS).invitations
     if not found:
         app.note(f"there are no invitations; to make one: {app.typed('invite')}")
         return
@@ -109,7 +107,7 @@ def _state(one: Invitation) -> str:
 @click.argument("number", type=click.IntRange(1))
 def show(app: App, number: int) -> None:
     """Show an invitation again."""
-    reply = app.client.get(path_of("invitations"))
+    reply = app.client.json(INVITATIONS)
     for document in reply.get("invitations") or ():
         one = read(Invitation, document)
         if one.number == number:
@@ -133,11 +131,7 @@ def show(app: App, number: int) -> None:
 @click.argument("number", type=click.IntRange(1))
 def remove(app: App, number: int) -> None:
     """Remove an invitation, so that nobody can use it any more."""
-    reply = app.client.ask("DELETE", path_of("invitations", str(number)))
-    if app.json:
-        app.print_json(reply)
-        return
-    gone = read(Invitation, reply)
+    gone = app.answer(REMOVE_INVITATION.of(number))
     app.say(f"invitation {gone.number} is removed")
     if gone.state is InvitationState.USED and gone.person:
         name = harmless(gone.petname or gone.name or "")

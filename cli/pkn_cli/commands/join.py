@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
@@ -15,9 +15,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.invitations import Joining, JoinRequest, Joins, JoinState
+from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 
 
 @command(
@@ -54,7 +52,7 @@ def join(app: App, words: tuple[str, ...], name: str | None, number: int | None)
 
 def _join(app: App, invitation: str, name: str | None) -> None:
     with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
-        reply = app.client.ask("POST", path_of("joins"), body=to_json(JoinRequest(invitation, name)))
+        reply = app.client.json(JOIN, JoinRequest(invitation, name))
     found = read(Joining, reply)
     if app.json:
         app.print_json(reply)
@@ -80,11 +78,7 @@ def _print_problems(found: Joining) -> None:
 
 
 def _list(app: App) -> None:
-    reply = app.client.get(path_of("joins"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Joins, reply).joins
+    found = app.answer(JOINS).joins
     if not found:
         app.note("no invitation is waiting")
         return
@@ -105,11 +99,7 @@ def _state(one: Joining) -> str:
 
 
 def _give_up(app: App, number: int) -> None:
-    reply = app.client.ask("DELETE", path_of("joins", str(number)))
-    if app.json:
-        app.print_json(reply)
-    else:
-        app.say(f"invitation {read(Joining, reply).number} is given up")
+    app.say(f"invitation {app.answer(GIVE_UP_JOIN.of(number)).number} is given up")
 
 
 COMMAND = join

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from pkn_cli import options
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.items import id_of, print_items
-from pkn_cli.reading import read
-from pkn_protocol.control.summaries import ItemList
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
 _DEFAULT_LIMIT = 50
 _MOST = 1_000_000
@@ -46,19 +48,10 @@ def list_items(
         if audience is not None:
             raise click.UsageError("--to and --circle cannot be used together", click.get_current_context())
         audience = circle
-    parameters = [("tag", tag) for tag in tags]
-    for name, value in (("author", author), ("kind", kind), ("since", since), ("audience", audience)):
-        if value is not None:
-            parameters.append((name, str(value)))
-    if mine:
-        parameters.append(("mine", "1"))
-    if unanswered:
-        parameters.append(("unanswered", "1"))
-    reply = _pages(app, parameters, limit)
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(ItemList, reply)
+    wanted = ListFilter(
+        tags, author, Kind(kind) if kind else None, since, audience, mine, unanswered=unanswered
+    )
+    found = app.result(ItemList, _pages(app, wanted, limit))
     if not found.items:
         app.note("no items match")
         return
@@ -68,15 +61,12 @@ def list_items(
         app.note(f"--limit N shows more than the newest {len(found.items)}")
 
 
-def _pages(app: App, parameters: list[tuple[str, str]], limit: int) -> JsonObject:
+def _pages(app: App, wanted: ListFilter, limit: int) -> JsonObject:
     """Fetch as many pages as `limit` asks for, and join them."""
     items: list[JsonObject] = []
     cursor: str | None = None
     while True:
-        page = [*parameters, ("limit", str(min(limit - len(items), _PAGE)))]
-        if cursor is not None:
-            page.append(("cursor", cursor))
-        reply = app.client.get(path_of("items"), page)
+        reply = app.client.json(ITEMS, replace(wanted, limit=min(limit - len(items), _PAGE), cursor=cursor))
         items += reply.get("items", [])
         cursor = reply.get("cursor")
         if cursor is None or len(items) >= limit or not reply.get("items"):

@@ -7,11 +7,11 @@ import sys
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.foreign import harmless
+from pkn_protocol.control.status import LOG, LogFilter
 
 _MOST_LINES = 1000
 
@@ -35,9 +35,8 @@ def log(app: App, follow: bool, lines: int) -> None:
 
     These are events since its last start. Earlier ones are in pknd.log in the home folder.
     """
-    parameters = [("lines", str(lines)), *([("follow", "1")] if follow else [])]
     try:
-        for entry in app.client.stream("GET", path_of("log"), parameters, seconds=None):
+        for entry in app.client.lines(LOG, LogFilter(lines, follow)):
             click.echo(json.dumps(entry) if app.json else harmless(str(entry.get("line", ""))))
             if follow:
                 sys.stdout.flush()

@@ -7,7 +7,7 @@ import tempfile
 
 import click
 
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.editing import file_given
@@ -16,12 +16,8 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import short_ref
-from pkn_cli.reading import read
 from pkn_cli.writing import editor_at_hand, text_from_file, text_from_stdin
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.pages import Merged, MergeRequest
-
-_MERGE_SECONDS = 600.0
+from pkn_protocol.control.pages import MERGE, Merged, MergeRequest
 
 
 @command(
@@ -71,8 +67,7 @@ def _text(source: str | None) -> str | None:
 
 def _ask(app: App, item: str, request: MergeRequest) -> tuple[object, Merged]:
     with StatusLine("merging", enabled=not app.json):
-        path = path_of("items", item, "merge")
-        reply = app.client.ask("POST", path, body=to_json(request), seconds=_MERGE_SECONDS)
+        reply = app.client.json(MERGE.of(item), request)
     return reply, read(Merged, reply)
 
 

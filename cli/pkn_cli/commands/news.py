@@ -8,7 +8,7 @@ import sys
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -19,9 +19,16 @@ from pkn_cli.output.items import id_of
 from pkn_cli.output.news import print_news
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.tables import line_number
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.news import DEFAULT_LINES, MOST_LINES, News, SeenRequest
+from pkn_protocol.control.news import (
+    DEFAULT_LINES,
+    FOLLOW_NEWS,
+    MARK_SEEN,
+    MOST_LINES,
+    NEWS,
+    News,
+    NewsFilter,
+    SeenRequest,
+)
 
 
 @command(
@@ -51,13 +58,11 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: st
 
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
-    parameters = [("limit", str(limit)), *([("bundle", "0")] if every else [])]
-    if circle is not None:
-        parameters.append(("circle", circle))
+    wanted = NewsFilter(limit, not every, circle)
     if follow:
-        _follow(app, [*parameters, ("follow", "1")], circle, peek=peek)
+        _follow(app, wanted, peek=peek)
         return
-    reply = app.client.get(path_of("news"), parameters)
+    reply = app.client.json(NEWS, wanted)
     found = read(News, reply)
     if app.json:
         app.print_json(reply)
@@ -77,8 +82,8 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: st
             _mark_seen(app, found, circle)
 
 
-def _follow(app: App, parameters: list[tuple[str, str]], circle: str | None, *, peek: bool) -> None:
-    for event in app.client.stream("GET", path_of("news"), parameters, seconds=None):
+def _follow(app: App, wanted: NewsFilter, *, peek: bool) -> None:
+    for event in app.client.lines(FOLLOW_NEWS, wanted):
         if event.get("event") != "news":
             continue
         reply = event.get("news") or {}
@@ -90,7 +95,7 @@ def _follow(app: App, parameters: list[tuple[str, str]], circle: str | None, *, 
             _print(app, found, following=True)
         sys.stdout.flush()
         if (found.lines or found.trusting or found.joined) and not peek:
-            _mark_seen(app, found, circle)
+            _mark_seen(app, found, wanted.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
     )
@@ -114,9 +119,7 @@ def _print(app: App, found: News, *, following: bool) -> None:
 
 
 def _mark_seen(app: App, found: News, circle: str | None) -> None:
-    app.client.ask(
-        "POST", path_of("news", "seen"), body=to_json(SeenRequest(found.upto, circle), defaults=False)
-    )
+    app.client.json(MARK_SEEN, SeenRequest(found.upto, circle))
 
 
 COMMAND = news

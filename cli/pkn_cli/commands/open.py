@@ -13,18 +13,15 @@ from pathlib import Path
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.reading import read
 from pkn_cli.saving import safe_name, save
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
 
-_SECONDS = 30.0
 _PREFIX = "pkn-open-"
 _KEPT_SECONDS = 24 * 3600
 """Age after which `pkn open` deletes a copy. Until then a program may still read it."""
@@ -79,17 +76,16 @@ def open_item(app: App, item: str) -> None:
     other content that could run are refused. The program gets a temporary copy, which a later pkn open
     deletes.
     """
-    detail = read(ItemDetail, app.client.get(path_of("items", item), [("fetch", "0")]))
+    detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     name = _name(app, item, detail)
     opener = _opener()
     _tidy()
     folder = Path(tempfile.mkdtemp(prefix=_PREFIX))
     path = folder / name
-    parameters = [("timeout_ms", str(round(_SECONDS * 1000)))]
     try:
         with (
             StatusLine("fetching", enabled=not app.json) as line,
-            app.client.content(path_of("items", item, "payload"), parameters) as content,
+            app.client.open(PAYLOAD.of(item)) as content,
         ):
             save(str(path), line.watched(content.pieces(), content.size))
         path.chmod(0o400)

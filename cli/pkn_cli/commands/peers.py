@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, fetched, moment, size
@@ -13,8 +12,7 @@ from pkn_cli.output.people import standing
 from pkn_cli.output.reach import reach_fields, way_to
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.tables import print_fields, print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.people import Announcement, Peer, Peers, PeerState
+from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, Peers, PeerState
 
 _ANNOUNCED = {
     Announcement.OFF: "off (pkn config set mdns true turns it on)",
@@ -39,13 +37,10 @@ def peers(app: App, device: str | None) -> None:
     If there are none, the command shows where your daemon listens, whether announcements work on this
     network, and what to try.
     """
-    reply = app.client.get(path_of("peers") if device is None else path_of("peers", device))
-    if app.json:
-        app.print_json(reply)
-    elif device is None:
-        _print_all(app, read(Peers, reply))
+    if device is None:
+        _print_all(app, app.answer(PEERS))
     else:
-        print_peer(read(Peer, reply))
+        print_peer(app.answer(PEER.of(device)))
 
 
 def _print_all(app: App, known: Peers) -> None:

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person, seen, standing
 from pkn_cli.output.references import person_name, person_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.people import People, Person, Trust
+from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
 
 
 @command(
@@ -27,13 +25,10 @@ def people(app: App, person: str | None) -> None:
 
     A name that people gave themselves is marked as claimed.
     """
-    reply = app.client.get(path_of("people") if person is None else path_of("people", person))
-    if app.json:
-        app.print_json(reply)
-    elif person is not None:
-        print_person(read(Person, reply))
+    if person is not None:
+        print_person(app.answer(PERSON.of(person)))
     else:
-        _print_all(app, read(People, reply))
+        _print_all(app, app.answer(PEOPLE))
 
 
 def _print_all(app: App, known: People) -> None:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import re
 from dataclasses import replace
+from typing import Any
 
 import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm, widening
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Exit, Failure
@@ -18,18 +19,14 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
 from pkn_cli.reporting import tell
 from pkn_cli.writing import text_from_stdin, text_given
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import Published, PublishRequest
+from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 
 _URL = re.compile(r"https?://\S+", re.IGNORECASE)
 _MOST_COUNTED = 100_000
-# Hashing a large file takes long.
-_PUBLISH_SECONDS = 600.0
 # Errors that everything after it would meet, too.
 _HOPELESS = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
@@ -127,12 +124,13 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
         lambda widen: _send_asking(app, replace(common, widen=widen or None), source), yes=common.secret
     )
     if app.json:
+        # More files may follow, so the command goes on.
         app.print_json(reply)
-    else:
-        published = read(Published, reply)
-        print_published(app, published)
-        if published.item != published.id and not published.unchanged:
-            app.note(f"it was published before; this is its next version: {app.typed(_history(published))}")
+        return
+    published = read(Published, reply)
+    print_published(app, published)
+    if published.item != published.id and not published.unchanged:
+        app.note(f"it was published before; this is its next version: {app.typed(_history(published))}")
 
 
 def _send_asking(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
@@ -147,15 +145,10 @@ def _send_asking(app: App, common: PublishRequest, source: dict[str, str]) -> Js
         return _send(app, replace(common, secret=True), source)
 
 
-def _send(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
+def _send(app: App, common: PublishRequest, source: dict[str, Any]) -> JsonObject:
     common = replace(common, fetch=common.fetch and "url" in source)
     with StatusLine("fetching the page" if common.fetch else "publishing", enabled=not app.json):
-        return app.client.ask(
-            "POST",
-            path_of("items"),
-            body={**to_json(common, defaults=False), **source},
-            seconds=_PUBLISH_SECONDS,
-        )
+        return app.client.json(PUBLISH, replace(common, **source))
 
 
 def _history(published: Published) -> str:

@@ -7,10 +7,9 @@ import sys
 import click
 
 from pkn_cli import options
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -19,14 +18,13 @@ from pkn_cli.output.items import id_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.query_words import check_words
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.query import (
     DEFAULT_HITS,
     DEFAULT_TIMEOUT_MS,
     MOST_HITS,
     MOST_TIMEOUT_MS,
+    QUERY,
     QueryRequest,
     QueryResult,
     Scope,
@@ -100,25 +98,22 @@ def query(
         each=each,
         timeout_ms=max(round(timeout * 1000), 1),
     )
-    reply = _final(app, to_json(request, defaults=False))
-    if app.json:
-        app.print_json(reply)
-    else:
-        _print(app, read(QueryResult, reply), local=local, timeout_ms=request.timeout_ms)
+    reply = _final(app, request)
+    _print(app, app.result(QueryResult, reply), local=local, timeout_ms=request.timeout_ms)
 
 
-def _final(app: App, request: JsonObject) -> JsonObject:
+def _final(app: App, request: QueryRequest) -> JsonObject:
     """Return the last result of the stream; the status line follows the earlier ones."""
     with StatusLine("searching", enabled=not app.json) as line:
-        for event in app.client.stream("POST", path_of("query"), body=request):
+        for event in app.client.lines(QUERY, request):
             result: JsonObject = event.get("result") or {}
             if event.get("event") == "final":
-                return result
+                break
             line.update(
                 f"{count(len(result.get('hits', ())), 'result')} so far, "
                 f"{result.get('peers_answered', 0)} of {result.get('peers_asked', 0)} peers answered"
             )
-    raise Failure("cut-off", "pknd stopped answering", "pkn log may say why")
+    return result
 
 
 def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> None:

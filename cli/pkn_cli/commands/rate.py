@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.published import print_remark
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.remarks import RatingRequest, Remark
+from pkn_protocol.control.remarks import RATE, UNRATE, RatingRequest
 
 
 @command(
@@ -29,15 +26,10 @@ def rate(app: App, item: str, value: int | None, remove: bool) -> None:
     """
     if remove is (value is not None):
         raise click.UsageError("give a rating from 1 to 5, or --remove", click.get_current_context())
-    path = path_of("items", item, "rating")
     if value is None:
-        reply = app.client.ask("DELETE", path)
+        print_remark(app, app.answer(UNRATE.of(item)), "rating removed")
     else:
-        reply = app.client.ask("PUT", path, body=to_json(RatingRequest(value)))
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_remark(app, read(Remark, reply), "rating removed" if value is None else f"rated {value} of 5")
+        print_remark(app, app.answer(RATE.of(item), RatingRequest(value)), f"rated {value} of 5")
 
 
 COMMAND = rate

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.items import id_of, print_items
-from pkn_cli.reading import read
-from pkn_protocol.control.discovering import DEFAULT_RELATED, MOST_RELATED, Related
+from pkn_protocol.control.discovering import DEFAULT_RELATED, MOST_RELATED, RELATED, RelatedFilter
 
 
 @command(
@@ -32,11 +30,7 @@ def related(app: App, item: str, limit: int) -> None:
 
     Your daemon compares the most distinctive words of the summaries on this machine. It asks no peer.
     """
-    reply = app.client.get(path_of("items", item, "related"), [("limit", str(limit))])
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Related, reply)
+    found = app.answer(RELATED.of(item), RelatedFilter(limit=limit))
     if found.items:
         ids = [id_of(one) for one in found.items]
         print_items(found.items, numbered=remember_items(app.home, ids))

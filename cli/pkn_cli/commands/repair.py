@@ -11,7 +11,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting
@@ -22,6 +22,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon, stop_daemon
+from pkn_protocol.control.status import STATUS
 
 _PATIENCE_SECONDS = 10.0
 _PAUSE_SECONDS = 0.1
@@ -82,7 +83,7 @@ def _repair(app: App) -> JsonObject:
 def _refuses_writes(app: App) -> bool:
     """Tell whether the daemon met damage that has gone since, as after a disk was away."""
     try:
-        return bool(app.client.get(path_of("status")).get("damaged"))
+        return bool(app.client.json(STATUS).get("damaged"))
     except NotRunning:
         return False
     except Failure as failure:

@@ -10,7 +10,6 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
@@ -20,7 +19,6 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask, clip
-from pkn_cli.reading import read
 from pkn_cli.taking_back import (
     attachment_lines,
     described,
@@ -28,7 +26,7 @@ from pkn_cli.taking_back import (
     planned_retraction,
     retract_items,
 )
-from pkn_protocol.control.items import ItemDetail, Retracted
+from pkn_protocol.control.items import ITEM, RETRACT, ShowOptions
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 
 _COMMENT_COLUMNS = 60
@@ -87,10 +85,7 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
         # Only the items that were shown: an import may have added more since.
         request = RetractRequest(tuple(one.id for one in planned.items))
     reply = retract_items(app, request)
-    if app.json:
-        app.print_json(reply)
-        return
-    done = read(RetractSummary, reply)
+    done = app.result(RetractSummary, reply)
     deleted = count(sum(one.versions for one in done.items), "version")
     app.say(f"{count(len(done.items), 'item')} retracted, {deleted} deleted here")
     name_former_readers(app, done.former_readers)
@@ -104,7 +99,7 @@ def _retract_one(app: App, item: str, *, yes: bool) -> None:
         confirm(f"Retract the comment {text!r} for good?", otherwise="nothing was retracted")
         item = comment.id
     elif not yes:
-        detail = read(ItemDetail, app.client.get(path_of("items", item), [("fetch", "0")]))
+        detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
         if detail.linked:
             for line in attachment_lines(planned_retraction(app, RetractRequest((detail.item,))).attachments):
                 click.echo(line, err=True)
@@ -114,11 +109,7 @@ def _retract_one(app: App, item: str, *, yes: bool) -> None:
             otherwise="nothing was retracted",
         )
         item = detail.item
-    reply = app.client.ask("DELETE", path_of("items", item))
-    if app.json:
-        app.print_json(reply)
-        return
-    done = read(Retracted, reply)
+    done = app.answer(RETRACT.of(item))
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
@@ -162,7 +153,7 @@ def _is_path(app: App, what: str) -> bool:
     if not _REFERENCE.fullmatch(what):
         return True
     try:
-        app.client.get(path_of("items", what), [("fetch", "0")])
+        app.client.json(ITEM.of(what), ShowOptions(fetch=False))
     except NotRunning:
         raise
     except Failure:

@@ -5,13 +5,10 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.published import print_remark
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.remarks import Remark, ShareRequest
+from pkn_protocol.control.remarks import SHARE, ShareRequest
 
 
 @command(
@@ -36,11 +33,7 @@ def share(app: App, item: str, audience: str, note: str) -> None:
     An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """
     request = ShareRequest(audience, note)
-    reply = app.client.ask("POST", path_of("items", item, "share"), body=to_json(request))
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_remark(app, read(Remark, reply), "shared")
+    print_remark(app, app.answer(SHARE.of(item), request), "shared")
 
 
 COMMAND = share

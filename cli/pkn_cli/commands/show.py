@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import click
 
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -14,9 +14,9 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.detail import detail_lines, reference_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.reading import read
-from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.items import FETCH, ITEM, ItemDetail, ShowOptions, TextState, Wait
 from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.control.work import Progress
 from pkn_protocol.file_formats import document_format
 
 _DEFAULT_SECONDS = 5.0
@@ -51,18 +51,15 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
     through each friend.
     """
-    here = [("fetch", "0")]
-    reply = app.client.get(path_of("items", item), here)
+    here = ShowOptions(fetch=False)
+    reply = app.client.json(ITEM.of(item), here)
     detail = read(ItemDetail, reply)
     if not local and _is_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
         reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")
         _fetch(app, reference, timeout)
-        reply = app.client.get(path_of("items", reference), here)
-        detail = read(ItemDetail, reply)
-    if app.json:
-        app.print_json(reply)
-        return
+        reply = app.client.json(ITEM.of(reference), here)
+    detail = app.result(ItemDetail, reply)
     source = detail.media_type == _HTML and detail.text is not None
     if detail.document_text is not None:
         detail = replace(detail, text=detail.document_text)
@@ -94,15 +91,11 @@ def _is_missing(detail: ItemDetail) -> bool:
 
 def _fetch(app: App, item: str, seconds: float) -> None:
     """Fetch the text. If that fails, `show` prints the summary."""
-    path = path_of("items", item, "fetch")
-    parameters = [("timeout_ms", str(max(round(seconds * 1000), 1)))]
     with StatusLine("fetching", enabled=not app.json) as line:
         try:
-            for event in app.client.stream("POST", path, parameters, seconds=seconds + 60):
-                progress = event.get("progress") or {}
-                done, total = int(progress.get("done") or 0), int(progress.get("total") or 0)
-                if total:
-                    line.amount(done, total, f"{size(done)} of {size(total)}")
+            for step in app.client.events(FETCH.of(item), Wait(max(round(seconds * 1000), 1))):
+                if isinstance(step, Progress) and step.total:
+                    line.amount(step.done, step.total, f"{size(step.done)} of {size(step.total)}")
         except Failure as failure:
             line.close()
             if failure.code != _LOST:

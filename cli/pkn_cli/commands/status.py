@@ -5,17 +5,15 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
-from pkn_cli.reading import read
 from pkn_cli.reminders import is_due
 from pkn_cli.service.manager import installed
-from pkn_protocol.control.status import NightlyBackup, Recovered, Status
+from pkn_protocol.control.status import STATUS, NightlyBackup, Recovered
 
 
 @command(
@@ -39,11 +37,7 @@ def status(app: App, review: bool, yes: bool) -> None:
 
         review_sharing(app, yes=yes)
         return
-    reply = app.client.get(path_of("status"))
-    if app.json:
-        app.print_json(reply)
-        return
-    about = read(Status, reply)
+    about = app.answer(STATUS)
     print_fields(
         [
             ("you", harmless(about.name)),

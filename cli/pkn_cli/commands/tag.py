@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.published import print_remark
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.remarks import Remark, TagRequest
+from pkn_protocol.control.remarks import TAG, TagRequest
 
 
 @command(
@@ -34,11 +31,7 @@ def tag(app: App, item: str, tags: tuple[str, ...], remove: bool) -> None:
     if not tags and not remove:
         raise click.UsageError("name a tag", click.get_current_context())
     request = TagRequest(remove=tags, clear=not tags) if remove else TagRequest(add=tags)
-    reply = app.client.ask("POST", path_of("items", item, "tags"), body=to_json(request))
-    if app.json:
-        app.print_json(reply)
-    else:
-        print_remark(app, read(Remark, reply), "tags removed" if remove else "tagged")
+    print_remark(app, app.answer(TAG.of(item), request), "tags removed" if remove else "tagged")
 
 
 COMMAND = tag

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.tables import print_table
-from pkn_cli.reading import read
-from pkn_protocol.control.items import Tags
+from pkn_protocol.control.items import TAGS, TagFilter
 
 _MOST = 10_000
 
@@ -25,12 +23,7 @@ _MOST = 10_000
 )
 def tags(app: App, author: str | None, limit: int) -> None:
     """List the tags in use."""
-    parameters = [("limit", str(limit)), *([("author", author)] if author is not None else [])]
-    reply = app.client.get(path_of("tags"), parameters)
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Tags, reply).tags
+    found = app.answer(TAGS, TagFilter(author, limit)).tags
     if found:
         print_table(["tag", "items"], [[one.tag, one.items] for one in found], flexible=0)
     else:

@@ -8,7 +8,6 @@ import click
 
 from pkn_cli import options
 from pkn_cli.asking import confirm
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -18,10 +17,8 @@ from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.terminal import can_ask, clip, prose_columns
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import Person, Readable, Trust, TrustRequest
+from pkn_protocol.control.people import PERSON, READABLE, TRUST, Person, Readable, Trust, TrustRequest
 
 
 @command(
@@ -50,11 +47,7 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
         _ask(app, found)
     before = None if petname is None else _called(app, petname)
     # The full id: the user confirmed this person, and no other.
-    reply = app.client.ask("POST", path_of("people", found.id, "trust"), body=to_json(TrustRequest(petname)))
-    if app.json:
-        app.print_json(reply)
-        return
-    now = read(Person, reply)
+    now = app.answer(TRUST.of(found.id), TrustRequest(petname))
     print_person(now, key=False)
     if found.trust is Trust.BLOCKED:
         app.note("they were blocked, and no longer are")
@@ -76,11 +69,11 @@ def _found(app: App, person: str, *, by_claim: bool) -> Person:
     fingerprint.
     """
     try:
-        return read(Person, app.client.get(path_of("people", person)))
+        return app.client.call(PERSON.of(person))
     except Failure as failure:
         if not by_claim or failure.code != ErrorCode.NO_SUCH_PERSON or len(failure.candidates) != 1:
             raise
-        return read(Person, app.client.get(path_of("people", failure.candidates[0].ref)))
+        return app.client.call(PERSON.of(failure.candidates[0].ref))
 
 
 def _ask(app: App, found: Person) -> None:
@@ -91,7 +84,7 @@ def _ask(app: App, found: Person) -> None:
         click.echo("This person is blocked; trust unblocks them.", err=True)
     # An older daemon has no such route.
     with suppress(Failure):
-        _say_readable(read(Readable, app.client.get(path_of("readable"))))
+        _say_readable(app.client.call(READABLE))
     click.echo(f"The {old_versions_note(app)}", err=True)
     confirm("Are these the six words that they read to you?", otherwise="nothing was changed")
 
@@ -111,7 +104,7 @@ def _say_readable(items: Readable) -> None:
 def _called(app: App, petname: str) -> Person | None:
     """Return the person who has this petname."""
     try:
-        person = read(Person, app.client.get(path_of("people", petname)))
+        person = app.client.call(PERSON.of(petname))
     except Failure:
         return None
     return person if person.petname == " ".join(petname.split()) else None

@@ -7,6 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.standing import PRINTS, change_standing
+from pkn_protocol.control.people import UNBLOCK
 
 
 @command("unblock", prints=PRINTS, examples=["pkn unblock mallory"])
@@ -16,7 +17,7 @@ def unblock(app: App, person: str) -> None:
 
     They become a stranger again, and keep the name that you gave them. Undo: pkn block.
     """
-    change_standing(app, person, "unblock", undo=["block"])
+    change_standing(app, UNBLOCK.of(person), undo=["block"])
 
 
 COMMAND = unblock

@@ -7,6 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.standing import PRINTS, change_standing
+from pkn_protocol.control.people import UNTRUST
 
 
 @command("untrust", prints=PRINTS, examples=["pkn untrust ada"])
@@ -19,7 +20,7 @@ def untrust(app: App, person: str) -> None:
 
     Undo: pkn trust; then pkn vouch, if you vouched for them.
     """
-    change_standing(app, person, "untrust", undo=["trust"])
+    change_standing(app, UNTRUST.of(person), undo=["trust"])
 
 
 COMMAND = untrust

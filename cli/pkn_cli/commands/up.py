@@ -7,19 +7,18 @@ from pathlib import Path
 
 import click
 
-from pkn_cli.client import JsonObject, path_of
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reading import read
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon
 from pkn_cli.words import asked_words
-from pkn_protocol.control.invitations import Invitations
-from pkn_protocol.control.status import Identity, Status
+from pkn_protocol.control.invitations import INVITATIONS
+from pkn_protocol.control.status import IDENTITY, STATUS, Status
 
 
 @command(
@@ -75,7 +74,7 @@ def up(
     if new_key:
         recover, options = True, [*options, "--new-key"]
     try:
-        status = app.client.get(path_of("status"))
+        status = app.client.json(STATUS)
     except NotRunning:
         status = None
     if status is not None:
@@ -123,7 +122,7 @@ def _join(app: App, options: list[str], invitation: str) -> None:
 
 def _not_joined(app: App, invitation: str) -> Failure:
     """Say why a running daemon cannot join."""
-    made = read(Invitations, app.client.get(path_of("invitations"))).invitations
+    made = app.client.call(INVITATIONS).invitations
     if any(one.invitation in invitation.upper() for one in made):
         return Failure("conflict", "this machine made this invitation", "use it on the new machine")
     return Failure(
@@ -199,7 +198,7 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
         app.print_json({**status, "started": started})
         return
     about = read(Status, status)
-    identity = read(Identity, app.client.get(path_of("identity")))
+    identity = app.client.call(IDENTITY)
     you = f"You are {harmless(about.name)}" if about.name else "No name is set yet"
     app.say(f"{you} ({harmless(identity.fingerprint)})")
     state = "listens" if started else "is already running and listens"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
@@ -13,10 +13,8 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip
-from pkn_cli.reading import read
 from pkn_cli.work import run_work
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import BadThing, VerifyRequest, VerifySummary
+from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySummary
 
 _TITLE_COLUMNS = 30
 
@@ -36,7 +34,7 @@ def verify(app: App, item: str | None) -> None:
     The earlier content of a large file is gone once the file has changed. The command reports that, but does
     not count it as a problem.
     """
-    reply = run_work(app, path_of("verify"), to_json(VerifyRequest(item)), "verifying")
+    reply = run_work(app, VERIFY, VerifyRequest(item), "verifying")
     summary = read(VerifySummary, reply)
     if app.json:
         app.print_json(reply)

@@ -7,8 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.standing import PRINTS, change_standing
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.people import VouchRequest
+from pkn_protocol.control.people import VOUCH, VouchRequest
 
 
 @command("vouch", prints=PRINTS, examples=["pkn vouch ada", "pkn vouch ada --withdraw"])
@@ -19,7 +18,7 @@ def vouch(app: App, person: str, withdraw: bool) -> None:
 
     People who trust you then see that person at distance 2. Undo: --withdraw.
     """
-    change_standing(app, person, "vouch", to_json(VouchRequest(withdraw)))
+    change_standing(app, VOUCH.of(person), VouchRequest(withdraw))
 
 
 COMMAND = vouch

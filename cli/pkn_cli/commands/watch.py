@@ -9,7 +9,7 @@ from datetime import datetime
 import click
 
 from pkn_cli import options
-from pkn_cli.client import path_of
+from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -19,10 +19,17 @@ from pkn_cli.output.news import print_match
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.query_words import check_words
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.news import MOST_WATCHES, Watch, Watches, WatchMatch, WatchRequest
+from pkn_protocol.control.news import (
+    MOST_WATCHES,
+    REMOVE_WATCH,
+    SAVE_WATCH,
+    WATCH,
+    WATCHES,
+    Watch,
+    WatchMatch,
+    WatchRequest,
+)
 
 
 class _WatchGroup(DefaultGroup):
@@ -89,18 +96,14 @@ def watch_for(
     if request == WatchRequest():
         raise click.UsageError("missing words to watch for", click.get_current_context())
     if name is not None:
-        reply = app.client.ask("PUT", path_of("watches", name), body=to_json(request))
-        if app.json:
-            app.print_json(reply)
-            return
-        saved = read(Watch, reply)
+        saved = app.answer(SAVE_WATCH.of(name), request)
         app.say(f"{harmless(saved.name)} is saved; pkn news shows its matches")
         return
     _print_matches(app, request)
 
 
 def _print_matches(app: App, request: WatchRequest) -> None:
-    for event in app.client.stream("POST", path_of("watch"), body=to_json(request), seconds=None):
+    for event in app.client.lines(WATCH, request):
         match event.get("event"):
             case "watching":
                 app.note("watching; Ctrl-C ends it")
@@ -125,11 +128,7 @@ def _print_matches(app: App, request: WatchRequest) -> None:
 )
 def list_watches(app: App) -> None:
     """List the saved questions."""
-    reply = app.client.get(path_of("watches"))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Watches, reply).watches
+    found = app.answer(WATCHES).watches
     if found:
         print_table(
             ["name", "question", "filters", "new", "saved"],
@@ -177,11 +176,7 @@ def _day(time_ms: int) -> str:
 @click.argument("name")
 def remove(app: App, name: str) -> None:
     """Remove a saved question, and its matches from the news."""
-    reply = app.client.ask("DELETE", path_of("watches", name))
-    if app.json:
-        app.print_json(reply)
-        return
-    gone = read(Watch, reply)
+    gone = app.answer(REMOVE_WATCH.of(name))
     question = " ".join(part for part in (harmless(gone.query), _options(gone)) if part)
     app.say(f"{harmless(gone.name)} is removed; it was: {question}")
 

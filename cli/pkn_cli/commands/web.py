@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.reading import read
-from pkn_protocol.control.status import BrowserAddress
+from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
 
 
 @command(
@@ -26,12 +24,7 @@ def web(app: App, off: str | None, no_browser: bool) -> None:
     pkn web off closes the page and forgets all browsers. pkn config set web true serves the page whenever
     your daemon runs.
     """
-    path = path_of("browser")
-    reply = app.client.ask("DELETE" if off else "POST", path)
-    if app.json:
-        app.print_json(reply)
-        return
-    address = read(BrowserAddress, reply).url
+    address = app.answer(CLOSE_BROWSER if off else OPEN_BROWSER).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
     elif no_browser or not _opened(address):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.client import path_of
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.numbers import remember_people
@@ -14,9 +13,7 @@ from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.references import author_name, distance_name, key_ref
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim
-from pkn_cli.reading import read
-from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MOST_EXPERTS, Expert, Experts, WhoRequest
+from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MOST_EXPERTS, WHO, Expert, WhoRequest
 from pkn_protocol.control.people import Trust
 
 
@@ -40,11 +37,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
     summaries on this machine and asks no peer, so nobody learns your question.
     """
-    reply = app.client.ask("POST", path_of("who"), body=to_json(WhoRequest(" ".join(words), limit)))
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(Experts, reply)
+    found = app.answer(WHO, WhoRequest(" ".join(words), limit))
     numbered = remember_people(app.home, [one.author for one in found.people])
     for number, one in enumerate(found.people, 1):
         if number > 1:

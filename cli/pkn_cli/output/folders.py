@@ -4,24 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_cli.client import JsonObject
 from pkn_cli.commands.import_ import say_left_out, say_more, show_failed
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count, span
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.tables import print_fields, print_table
-from pkn_cli.reading import read
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.folders import FollowedFolder, FollowedFolders
+from pkn_protocol.control.folders import FOLDERS, FollowedFolder
 from pkn_protocol.control.work import ImportSummary
 
 
-def show_folders(app: App, reply: JsonObject) -> None:
+def show_folders(app: App) -> None:
     """Print all followed folders."""
-    if app.json:
-        app.print_json(reply)
-        return
-    found = read(FollowedFolders, reply).folders
+    found = app.answer(FOLDERS).folders
     if not found:
         app.note(f"no folder is followed; to follow one: {app.typed('follow FOLDER')}")
         return
