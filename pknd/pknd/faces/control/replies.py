@@ -8,7 +8,6 @@ import json
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
-from typing import Any
 
 from aiohttp import web
 
@@ -20,6 +19,7 @@ from pkn_protocol.control.stream import StreamEvent
 from pknd.base import log
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
@@ -49,7 +49,7 @@ class Streams:
     """Streams in progress; `close` ends them all, so that the daemon can stop at once."""
 
     def __init__(self) -> None:
-        self._tasks: set[asyncio.Task[Any]] = set()
+        self._tasks = Tasks(failed=None)
         self._closing = False
 
     async def answer(
@@ -68,7 +68,7 @@ class Streams:
         task = asyncio.current_task()
         if task is None or self._closing:
             raise DomainError(ErrorCode.BUSY, "pknd is stopping", NextStep(Step.START))
-        self._tasks.add(task)
+        self._tasks.begin(task)
         response = web.StreamResponse()
         response.content_type = _NDJSON
         try:
@@ -81,18 +81,12 @@ class Streams:
         except asyncio.CancelledError:
             await self._end(response)
             raise
-        finally:
-            self._tasks.discard(task)
         return response
 
     async def close(self) -> None:
         """Cancel the streams and wait until their work has ended."""
         self._closing = True
-        tasks = set(self._tasks)
-        for task in tasks:
-            task.cancel()
-        if tasks:
-            await asyncio.wait(tasks, timeout=CLOSE_SECONDS)
+        await self._tasks.stop(patience=CLOSE_SECONDS)
 
     async def _end(self, response: web.StreamResponse) -> None:
         if self._closing and response.prepared:

@@ -6,7 +6,6 @@ daemon ends.
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
 
@@ -19,6 +18,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.social.trust.circles import TRUSTED, current_epoch
 from pknd.social.trust.former_readers import ingest_own
 from pknd.social.trust.view import CurrentView
@@ -50,7 +50,7 @@ class RemarkRelay:
         self._env = env
         self._announce = announce
         self._people = people
-        self._woken = asyncio.Event()
+        self._woken = Wakeup()
         self._woken.set()
 
     def look_for_work(self) -> None:
@@ -66,7 +66,6 @@ class RemarkRelay:
         """Pass on what is due, as long as the daemon runs."""
         while True:
             await self._woken.wait()
-            self._woken.clear()
             while await self._env.store.read(self._is_due):
                 await self._env.store.pause.wait()
                 written = await self._env.store.write(self._write)

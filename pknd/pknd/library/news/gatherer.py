@@ -22,6 +22,7 @@ from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, fields_of, summary_of
 from pknd.library.news.questions import Question, Questions
 from pknd.library.search.texts import Texts
@@ -93,12 +94,12 @@ class Gatherer:
         self._texts = Texts(env.store.files)
         self._upto = 0
         self._forgotten = 0
-        self._came = asyncio.Event()
+        self._came = Wakeup()
         self._done = asyncio.Event()
         self._looking = asyncio.Lock()
         self._asked: tuple[_Asked, frozenset[str], Questions[int | Watcher]] | None = None
         self._watchers: set[Watcher] = set()
-        self._followers: set[asyncio.Event] = set()
+        self._followers: set[Wakeup] = set()
 
     async def run(self) -> None:
         """Check arrivals as long as the daemon runs."""
@@ -106,7 +107,6 @@ class Gatherer:
         self._wake()
         while True:
             await self._came.wait()
-            self._came.clear()
             while await self._look():
                 pass
             if not self._came.is_set():
@@ -139,17 +139,17 @@ class Gatherer:
     def remove_watcher(self, watcher: Watcher) -> None:
         self._watchers.discard(watcher)
 
-    def add_follower(self, event: asyncio.Event) -> None:
+    def add_follower(self, wakeup: Wakeup) -> None:
         """Set an event whenever there is something new."""
-        self._followers.add(event)
+        self._followers.add(wakeup)
 
-    def remove_follower(self, event: asyncio.Event) -> None:
-        self._followers.discard(event)
+    def remove_follower(self, wakeup: Wakeup) -> None:
+        self._followers.discard(wakeup)
 
     def wake_followers(self) -> None:
         """Tell the followers of something new that is no item."""
-        for event in self._followers:
-            event.set()
+        for wakeup in self._followers:
+            wakeup.set()
 
     def _wake(self) -> None:
         self._came.set()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
@@ -24,6 +23,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.search.news import BUNDLE_ABOVE, Reason, lines_of
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.new_trusters import new_friends, new_trusters
@@ -70,7 +70,7 @@ class NewsFeed:
         self, *, limit: int, bundled: bool, circle: str | None = None
     ) -> AsyncGenerator[News, None]:
         """Give the news, even if there are none, and then each new one."""
-        something = asyncio.Event()
+        something = Wakeup()
         self._gatherer.add_follower(something)
         try:
             news = await self.news(limit=limit, bundled=bundled, circle=circle)
@@ -79,9 +79,7 @@ class NewsFeed:
             people_after = _latest(news, 0)
             while True:
                 if not news.left:
-                    await something.wait()
-                    something.clear()
-                    await asyncio.sleep(_GATHER_SECONDS)
+                    await something.wait(gather=_GATHER_SECONDS)
                 news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
                 if news.lines or news.trusting or news.joined:
                     after = news.upto if news.lines else after

@@ -13,6 +13,7 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import document_of
 from pknd.base import log
 from pknd.base.threads import background_threads
+from pknd.base.wakeup import Wakeup
 from pknd.formats.media.reader import MediaReader
 from pknd.library.search.unread_comments import ReadComment, put_comments, unread_comments
 from pknd.library.search.unread_documents import Change, Unread, apply, change_of, unread
@@ -33,7 +34,7 @@ class TextReader:
     async def run(self) -> None:
         """Read as long as the daemon runs."""
         store, loop = self._env.store, asyncio.get_running_loop()
-        came = asyncio.Event()
+        came = Wakeup()
         store.unread.watch(came.set)
         threads = background_threads(1, "pkn-index")
         try:
@@ -43,7 +44,6 @@ class TextReader:
                 texts = await loop.run_in_executor(threads, self._unread)
                 if not (comments or texts):
                     await came.wait()
-                    came.clear()
                     continue
                 changes = await loop.run_in_executor(threads, self._changes, texts)
                 await store.write(partial(_write, comments, changes))

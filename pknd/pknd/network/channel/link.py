@@ -16,6 +16,7 @@ from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.budgets import Meter
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 from pknd.network.channel.limits import Limits
@@ -124,7 +125,7 @@ class Link:
         self._heard_at = self.since
         self._round_trips: deque[float] = deque(maxlen=_RTT_SAMPLES)
         self._taking = False
-        self._checks = asyncio.Event()
+        self._checks = Wakeup()
 
     @property
     def closed(self) -> bool:
@@ -346,7 +347,6 @@ class Link:
     async def _check_when_asked(self) -> NoReturn:
         while True:
             await self._checks.wait()
-            self._checks.clear()
             await self._ping(self._limits.check_seconds)
 
     async def _ping(self, patience: float) -> None:

@@ -17,6 +17,7 @@ from aiohttp.web_protocol import RequestHandler
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
+from pknd.base.tasks import Tasks
 from pknd.network.channel.budgets import ArrivalBudgets
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.route import DIALLED, Route
@@ -85,7 +86,7 @@ class Listener:
         self._limits = limits
         self._arrivals = ArrivalBudgets(limits)
         self._guests: dict[RequestHandler, Guest] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._servers: list[asyncio.Server] = []
         self._http: _Http | None = None
 
@@ -128,9 +129,7 @@ class Listener:
         self.stop_listening()
         # A task that is cancelled before it began would not close its connection.
         await asyncio.sleep(0)
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.stop()
         if self._http is not None:
             for guest in list(self._guests.values()):
                 if not guest.settled:
@@ -155,9 +154,7 @@ class Listener:
         guest = Guest(
             address, int(peer[1]), route, deadline, lambda guest: self._arrivals.leave(guest.address)
         )
-        task = loop.create_task(self._secure(transport, guest))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.begin(self._secure(transport, guest))
 
     async def _secure(self, raw: asyncio.Transport, guest: Guest) -> None:
         """TLS, then HTTP; whatever goes wrong ends in a line of the log."""

@@ -27,6 +27,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.tasks import Tasks
 from pknd.network.channel.blocks import BlockServer
 from pknd.network.channel.budgets import Bucket, Meter
 from pknd.network.channel.bulk import BulkClient
@@ -138,7 +139,7 @@ class Network:
             clock=clock,
             limits=self._limits,
         )
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._running: _Running | None = None
 
     @property
@@ -175,11 +176,7 @@ class Network:
         self._listener.stop_listening()
         for link in self._registry:
             await link.close(CloseCode.GOING_AWAY, "stopping")
-        if self._tasks:
-            await asyncio.wait(self._tasks, timeout=self._limits.close_seconds)
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.stop(grace=self._limits.close_seconds)
         await self._listener.stop()
         if running is not None:
             await running.dialling.close()
@@ -241,9 +238,7 @@ class Network:
             token=token,
         )
         entered: asyncio.Future[Link] = asyncio.get_running_loop().create_future()
-        task = asyncio.create_task(self._attend(link, entered))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.begin(self._attend(link, entered))
         return await entered
 
     async def drop(self, device: DeviceId, reason: str) -> None:
@@ -281,9 +276,7 @@ class Network:
             frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
         )
         # A task of its own, so that the end of the request does not cut the connection's last words short.
-        task = asyncio.create_task(self._attend(link, None))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task = self._tasks.begin(self._attend(link, None))
         await asyncio.wait((task,))
         return websocket
 

@@ -15,6 +15,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.values import value_class
 from pknd.base.threads import over
+from pknd.base.wakeup import Wakeup
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import put_block, put_files
 from pknd.storage.store.contents.partials import PartialFile
@@ -62,7 +63,7 @@ class BlockWriter:
         self._kept = kept
         self._waiting: list[ReceivedBlock] = []
         self._group: list[ReceivedBlock] = []
-        self._came = asyncio.Event()
+        self._came = Wakeup()
         self._adopting: asyncio.Future[None] | None = None
         self._syncing: dict[PartialFile, Future[None]] = {}
         """Syncs that began when a file was complete. Most are done by the time its group is written."""
@@ -97,8 +98,6 @@ class BlockWriter:
             del self._waiting[:_MOST_IN_GROUP]
             if self._waiting:
                 self._came.set()
-            else:
-                self._came.clear()
             if self._group:
                 kept = await self._keep(self._group)
                 lost = [received.cid for received in self._group if received.cid not in kept]
@@ -110,7 +109,6 @@ class BlockWriter:
         with suppress(TimeoutError):
             async with asyncio.timeout(_GATHER_S):
                 while 0 < len(self._waiting) < _MOST_IN_GROUP and self._waiting[-1].size == BLOCK_BYTES:
-                    self._came.clear()
                     await self._came.wait()
 
     async def close(self) -> None:

@@ -16,6 +16,7 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.peer_link import LinkClosed, PeerLink, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.change_signal import ChangeSignal
@@ -77,7 +78,7 @@ class ContentDownload:
         self._met: set[PeerLink] = set()
         self._fetching: dict[tuple[PeerLink, Cid], _BlockFetch] = {}
         self._asking: set[asyncio.Task[None]] = set()
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
         self._fetched = 0
         self._has_chunks = False
         self._look_round_at = 0.0
@@ -128,7 +129,6 @@ class ContentDownload:
 
     async def _work(self, tasks: asyncio.TaskGroup) -> bool:
         while True:
-            self._wake.clear()
             if self._failure is not None:
                 raise self._failure
             if await self._missing.look(self._writer.cids):
@@ -150,11 +150,7 @@ class ContentDownload:
                     self._do(effect, tasks)
             if self._is_stuck(now):
                 return False
-            try:
-                async with asyncio.timeout(_TICK_S):
-                    await self._wake.wait()
-            except TimeoutError:
-                continue
+            await self._wake.wait(_TICK_S)
 
     def _is_stuck(self, now: float) -> bool:
         """Whether it has been hopeless for too long."""

@@ -19,6 +19,8 @@ from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.search.believed import document_of, is_text
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.contents.block_writer import ItemGone
@@ -123,8 +125,8 @@ class Fetcher:
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
         self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
         """Own items whose content these devices do not have."""
-        self._tasks: set[asyncio.Task[bool]] = set()
-        self._wake = asyncio.Event()
+        self._tasks = Tasks(failed=None)
+        self._wake = Wakeup()
         self._news = 0
         """Calls of `look_for_work`."""
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
@@ -142,15 +144,10 @@ class Fetcher:
     async def run(self) -> None:
         """Fetch short texts in the background, as long as the daemon runs."""
         while True:
-            try:
-                async with asyncio.timeout(BACKGROUND_EVERY_S):
-                    await self._wake.wait()
-            except TimeoutError:
-                if self._env.keys.author in self._network.authors():
-                    # Another device of the user may have fetched them meanwhile.
-                    self._not_had[1].clear()
-            await asyncio.sleep(_GATHER_S)
-            self._wake.clear()
+            woken = await self._wake.wait(BACKGROUND_EVERY_S, gather=_GATHER_S)
+            if not woken and self._env.keys.author in self._network.authors():
+                # Another device of the user may have fetched them meanwhile.
+                self._not_had[1].clear()
             await self._records_come_first()
             if self._links():
                 await self._background()
@@ -200,10 +197,7 @@ class Fetcher:
                     self._running.pop(held.rowid, None)
 
     async def stop(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.stop()
 
     def _begin(self, held: Held) -> SharedDownload | None:
         item = held.record.body
@@ -219,18 +213,14 @@ class Fetcher:
         download = ContentDownload(
             self._env, self._links, row, record.author, record.by, item.payload, absent
         )
-        task = asyncio.create_task(self._run(download, held, item.payload.size))
-        self._tasks.add(task)
+        task = self._tasks.begin(self._run(download, held, item.payload.size))
         fetching = SharedDownload(download, task)
         self._running[held.rowid] = fetching
 
         def over(task: asyncio.Task[bool]) -> None:
-            self._tasks.discard(task)
             if self._running.get(held.rowid) is fetching:
                 del self._running[held.rowid]
             download.changes.tell()
-            if not task.cancelled():
-                task.exception()  # followers get it from `result`; there may be none left
 
         task.add_done_callback(over)
         return fetching

@@ -16,6 +16,7 @@ from pkn_protocol.records.codec import TooNew, decode_record, verify_record
 from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.devices.own_state import OwnState
@@ -40,7 +41,7 @@ class _Sibling:
     known: set[bytes] = field(default_factory=set)
     batch: list[bytes] = field(default_factory=list)
     batch_bytes: int = 0
-    due: asyncio.Event = field(default_factory=asyncio.Event)
+    due: Wakeup = field(default_factory=Wakeup)
 
 
 class StateExchange:
@@ -54,7 +55,7 @@ class StateExchange:
         self._changed = changed
         self._siblings: WeakKeyDictionary[Link, _Sibling] = WeakKeyDictionary()
         self._topics: set[str] = set()
-        self._due = asyncio.Event()
+        self._due = Wakeup()
         self._lock = asyncio.Lock()
         """Held from a look at the settings file to the end of the transaction that uses it."""
 
@@ -66,7 +67,6 @@ class StateExchange:
         loop, store = asyncio.get_running_loop(), self._env.store
         await store.write(lambda db: watch_own_state(db, lambda: loop.call_soon_threadsafe(self._due.set)))
         while True:
-            self._due.clear()
             if await store.read(shares_state):
                 await self._settle()
             await self._due.wait()
@@ -96,7 +96,6 @@ class StateExchange:
 
         with contextlib.suppress(LinkClosed):
             while True:
-                sibling.due.clear()
                 async with self._lock:
                     topics, blocks = await self._env.store.write(work)
                     new, sibling.known = [one for one in blocks if one not in sibling.known], set(blocks)

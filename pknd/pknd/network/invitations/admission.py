@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
@@ -65,7 +66,7 @@ class Host:
         self._env = env
         self._people = people
         self._admissions = admissions
-        self._tasks: set[asyncio.Task[m.Joined]] = set()
+        self._tasks = Tasks()
         self._turn = asyncio.Lock()
         """Two requests at once would both count as the first use of an invitation."""
 
@@ -74,10 +75,7 @@ class Host:
 
         A fault here, such as a full disk, is no refusal: the guest comes again.
         """
-        task = asyncio.ensure_future(self._answer(peer, message))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return await asyncio.shield(task)
+        return await asyncio.shield(self._tasks.begin(self._answer(peer, message)))
 
     async def _answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
         try:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import sqlite3
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -18,6 +17,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
@@ -139,7 +139,7 @@ class Joining:
         self._acceptances = acceptances
         self._reached = reached
         self.attempts: dict[int, Attempt] = {}
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
 
     def begin(self, saved: SavedInvitation) -> Attempt:
         """Try an invitation now, and again until it is over."""
@@ -180,7 +180,6 @@ class Joining:
                 self.begin(saved)
         async with asyncio.TaskGroup() as tasks:
             while True:
-                self._wake.clear()
                 now = self._env.monotonic()
                 waiting = [a for a in self.attempts.values() if not (a.trying or a.is_over)]
                 for attempt in waiting:
@@ -188,9 +187,7 @@ class Joining:
                         attempt.trying, attempt.again = True, False
                         tasks.create_task(self._round(attempt))
                 pauses = [attempt.due - now for attempt in waiting if not attempt.trying]
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(min(pauses, default=MOST_PAUSE_SECONDS)):
-                        await self._wake.wait()
+                await self._wake.wait(min(pauses, default=MOST_PAUSE_SECONDS))
 
     async def _round(self, attempt: Attempt) -> None:
         try:

@@ -12,6 +12,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood, ViewLimits
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.peers.dial_outcome import DialOutcome, outcome_of
 from pknd.network.peers.dial_plan import Address, Dial, DialPlan, Key
@@ -63,7 +64,7 @@ class Dialer:
         self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=chance, limits=limits)
         self._too_many: dict[DeviceId, None] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
 
     def seen(self, found: FoundInstance) -> None:
         """Add an instance that was found by mDNS, or its new addresses."""
@@ -140,7 +141,6 @@ class Dialer:
         """Dial the devices that are due, as long as the daemon runs."""
         async with asyncio.TaskGroup() as tasks:
             while True:
-                self._wake.clear()
                 now = self._clock()
                 for name in self._plan.unknown_due(now):
                     if (device := self._recognise(name, self._blinded.get(name, b""))) is not None:
@@ -166,11 +166,7 @@ class Dialer:
     async def _wait(self, now: float) -> None:
         due = self._plan.next_due(self._connections.is_connected)
         wait = _MOST_WAIT_SECONDS if due is None else due - now
-        try:
-            async with asyncio.timeout(min(max(wait, _LEAST_WAIT_SECONDS), _MOST_WAIT_SECONDS)):
-                await self._wake.wait()
-        except TimeoutError:
-            return
+        await self._wake.wait(min(max(wait, _LEAST_WAIT_SECONDS), _MOST_WAIT_SECONDS))
 
     async def _dial(self, dial: Dial) -> None:
         outcome = DialOutcome.FAILED

@@ -19,6 +19,7 @@ from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.tasks import Tasks
 
 SERVICE = "_pkn._tcp.local."
 BLINDED_BYTES = 8
@@ -80,7 +81,7 @@ class LocalDiscovery:
         self._zeroconf: AsyncZeroconf | None = None
         self._browser: AsyncServiceBrowser | None = None
         self._service: AsyncServiceInfo | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._slots = asyncio.Semaphore(_MOST_RESOLVING)
 
     @property
@@ -133,9 +134,7 @@ class LocalDiscovery:
         zeroconf, self._zeroconf = self._zeroconf, None
         browser, self._browser = self._browser, None
         self._state = Announcement.OFF
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.stop()
         try:
             async with asyncio.timeout(_STOP_SECONDS):
                 if browser is not None:
@@ -165,9 +164,7 @@ class LocalDiscovery:
             return
         if len(self._tasks) >= _MOST_WAITING:
             return
-        task = asyncio.get_running_loop().create_task(self._resolve(zeroconf, name))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.begin(self._resolve(zeroconf, name))
 
     async def _resolve(self, zeroconf: Zeroconf, name: str) -> None:
         async with self._slots:

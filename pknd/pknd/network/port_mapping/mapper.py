@@ -10,6 +10,7 @@ from ipaddress import ip_address
 
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
 from pknd.network.port_mapping.router import Lease, MappingClient, NoAnswer, Refused, Route, default_route
 from pknd.storage.config.file import ConfigFile
@@ -49,7 +50,7 @@ class PortMapper:
         self._nonce = random_bytes(NONCE_BYTES)
         self._route: Route | None = None
         self._open: tuple[MappingClient, Lease] | None = None
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
         self._is_needed = is_needed
         self._was_needed = False
         self._inviting = 0
@@ -106,7 +107,6 @@ class PortMapper:
     async def run(self) -> None:
         try:
             while True:
-                self._wake.clear()
                 before = self.external, self.problem
                 await self._keep_open()
                 if not self._wake.is_set():
@@ -116,9 +116,7 @@ class PortMapper:
                     log.event("network.port", address=address, method=self.method, problem=self.problem)
                     self.on_change()
                 due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS)):
-                        await self._wake.wait()
+                await self._wake.wait(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS))
         finally:
             await self._close()
 

@@ -7,6 +7,7 @@ import socket
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_public
+from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
@@ -14,7 +15,6 @@ from pknd.network.reach.direct import Direct
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.requests import Declined, Requests
 from pknd.network.reach.sockets import connect, show_ticket
-from pknd.network.reach.tasks import Tasks
 
 MOST_INTRODUCERS = 3
 """Friends who are asked for one connection."""

@@ -14,6 +14,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import as_observed, dial_targets, is_ipv6, is_public, punch_targets
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
+from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
@@ -22,7 +23,6 @@ from pknd.network.reach.memory import Memory
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.requests import Declined, RateLimit, Requests
 from pknd.network.reach.sockets import CALLED_TRIES, CALLER_TRIES, connect, punch, reserve_port
-from pknd.network.reach.tasks import Tasks
 
 PATIENCE_SECONDS = 0.25
 """Without a direct connection so long after the exchange of offers, the pipe is begun beside it."""

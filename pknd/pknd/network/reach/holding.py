@@ -10,6 +10,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.retention import Retention
@@ -46,7 +47,7 @@ class Holding:
         self._fetcher = fetcher
         self._room = room
         self._failed: set[Cid] = set()
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
 
     def look_for_work(self, *, retry: bool = False) -> None:
         """Look for missing contents; with `retry` also for those that no peer had."""
@@ -60,7 +61,6 @@ class Holding:
             until = asyncio.get_running_loop().time() + _AGAIN_SECONDS
             with contextlib.suppress(TimeoutError):
                 while True:
-                    self._wake.clear()
                     while self._config.config.helper and self._network.links and await self._fetch_some():
                         pass
                     async with asyncio.timeout_at(until):

@@ -10,13 +10,13 @@ from pkn_protocol.reach.addresses import as_observed, is_public
 from pkn_protocol.reach.hashes import handle_proof, sought_hash
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
+from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.pipes import Pipe, Pipes
 from pknd.network.reach.requests import Declined, RateLimit, Requests
-from pknd.network.reach.tasks import Tasks
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

@@ -12,6 +12,7 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
+from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
@@ -22,7 +23,6 @@ from pknd.network.reach.connections import MOST_INTRODUCERS, Connections
 from pknd.network.reach.direct import Direct
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.memory import Memory
-from pknd.network.reach.tasks import Tasks
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 

@@ -8,8 +8,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_public
+from pknd.base import log
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
@@ -24,7 +28,6 @@ from pknd.network.reach.meetings import Meetings
 from pknd.network.reach.memory import Memory
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.requests import Declined, RateLimit, Request, Requests
-from pknd.network.reach.tasks import Tasks
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -61,10 +64,10 @@ class Reach:
     ) -> None:
         self._config = config
         self._network = network
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
         self._told: dict[Link, _Told] = {}
         self._offer = m.Offer()
-        self._tasks = tasks = Tasks()
+        self._tasks = tasks = Tasks(_failed)
         self._requests = requests = Requests(env.monotonic)
         self._strangers = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
         self.memory = memory = Memory(env)
@@ -85,17 +88,13 @@ class Reach:
         await self.friends.read_invitations()
         await self.addresses.read_interfaces()
         while True:
-            self._wake.clear()
             if (offer := self.addresses.offer(0, local=True)) != self._offer:
                 self._offer = offer
                 self.meetings.retry_all()
             self._tell_all()
             pause = min(self.meetings.begin_due() or _MOST_PAUSE_SECONDS, _MOST_PAUSE_SECONDS)
             await asyncio.sleep(_LEAST_PAUSE_SECONDS)
-            try:
-                async with asyncio.timeout(pause - _LEAST_PAUSE_SECONDS):
-                    await self._wake.wait()
-            except TimeoutError:
+            if not await self._wake.wait(pause - _LEAST_PAUSE_SECONDS):
                 # Temporary IPv6 addresses change while the network stays the same.
                 await self.addresses.read_interfaces()
 
@@ -180,3 +179,10 @@ class Reach:
                 await link.send(message)
         told.sending = False
         self._wake.set()
+
+
+def _failed(error: BaseException) -> None:
+    if isinstance(error, OSError | ChannelError):
+        log.event("reach.failed", LogLevel.DEBUG, reason=str(error) or "no answer")
+    else:
+        log.failure("reach.fault", error)

@@ -12,6 +12,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.sync.effects import Close, Send
 from pkn_protocol.sync.facts import ConnectionId
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.sync.store_reads import PassedOn
 
@@ -31,7 +32,7 @@ class PeerConnection:
         self.started = asyncio.Event()
         self.proofs_heard = asyncio.Event()
         """Set by the peer's first want, which follows the proofs of its circles."""
-        self.retractions_due = asyncio.Event()
+        self.retractions_due = Wakeup()
         """Set when a named circle has new records that this peer does not get."""
         self.records_in = 0
         self.records_out = 0

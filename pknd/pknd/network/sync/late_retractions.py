@@ -36,7 +36,6 @@ async def send_late_retractions(
     sent: set[Cid] = set()
     await peer.proofs_heard.wait()
     while True:
-        peer.retractions_due.clear()
         holders = await store.read(key_holders)
         tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
         if tags:
@@ -44,8 +43,7 @@ async def send_late_retractions(
             for part in in_parts(blocks):
                 await peer.link.send(Grants(part))
                 await asyncio.sleep(_PAUSE_SECONDS)
-        await peer.retractions_due.wait()
-        await asyncio.sleep(_PAUSE_SECONDS)
+        await peer.retractions_due.wait(gather=_PAUSE_SECONDS)
 
 
 def sealed_of(blocks: Sequence[bytes]) -> list[bytes]:

@@ -26,6 +26,7 @@ from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress,
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.sync.circle_rules import may_bring
@@ -78,10 +79,10 @@ class Sync:
         self._served: dict[int, PeerConnection] = {}
         self._arrived: Arrived | None = None
         self._wake_at: int | None = None
-        self._woken = asyncio.Event()
+        self._woken = Wakeup()
         self._grants_due = False
         self._interrupted = False
-        self._refresh_due = asyncio.Event()
+        self._refresh_due = Wakeup()
         self._refreshing = asyncio.Lock()
         self._intake = Intake(
             env,
@@ -407,15 +408,10 @@ class Sync:
         self._do(self._node.dropped(peer.conn, self._env.now()))
 
     async def _sleep(self) -> None:
-        self._woken.clear()
         wait = _LONGEST_SLEEP_S
         if self._wake_at is not None:
             wait = min(wait, max(0, self._wake_at - self._env.now()) / 1000)
-        try:
-            async with asyncio.timeout(wait):
-                await self._woken.wait()
-        except TimeoutError:
-            return
+        await self._woken.wait(wait)
 
     def _on_rows(self, news: RowNews) -> None:
         if news.rows:
@@ -427,7 +423,6 @@ class Sync:
         """Floors that quotas or retention raised, and grants that were written."""
         while True:
             await self._refresh_due.wait()
-            self._refresh_due.clear()
             grants, self._grants_due = self._grants_due, False
             try:
                 if self._interrupted:

@@ -19,6 +19,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.recovery import KIND, MOST_PARTS, SelfState, recovery_records
+from pknd.base.wakeup import Wakeup
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest, scope_of
@@ -61,7 +62,7 @@ class RecoveryWriter:
         self._env = env
         self._announce = announce
         self._chance = chance
-        self._woken = asyncio.Event()
+        self._woken = Wakeup()
         self._woken.set()
         self._published: set[bytes] = set()
         """Scopes of the records that were published since the last look."""
@@ -78,9 +79,7 @@ class RecoveryWriter:
     async def run(self) -> None:
         """Write what is due, as long as the daemon runs."""
         while True:
-            await self._woken.wait()
-            await asyncio.sleep(GATHER_S)
-            self._woken.clear()
+            await self._woken.wait(gather=GATHER_S)
             published, self._published = self._published, set()
             without_change = self._chance() < WITHOUT_CHANGE and await self._is_for_others(published)
             await self._keep(without_change=without_change)
@@ -98,9 +97,7 @@ class RecoveryWriter:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while await self._env.store.read(lambda db: self._wait(db, False)) != 0:
-                    await self._woken.wait()
-                    await asyncio.sleep(GATHER_S)
-                    self._woken.clear()
+                    await self._woken.wait(gather=GATHER_S)
 
     def _wait(self, db: sqlite3.Connection, without_change: bool) -> float | None:
         """Return the seconds until the state is due; None if it need not be written."""

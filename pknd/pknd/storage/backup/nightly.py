@@ -12,6 +12,7 @@ from typing import Any
 
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
+from pknd.base.wakeup import Wakeup
 from pknd.storage.backup.completeness import lacking_alerts
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -34,7 +35,7 @@ class NightlyBackups:
         self._env = env
         self._config = config
         self._problem: str | None = None
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
 
     def changed(self) -> None:
         """Look at the settings again."""
@@ -60,11 +61,8 @@ class NightlyBackups:
     async def run(self) -> None:
         """Make the backups that are due, as long as the daemon runs."""
         while True:
-            self._wake.clear()
             self._problem = await self._turn()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK_SECONDS if self._problem is None else RETRY_SECONDS):
-                    await self._wake.wait()
+            await self._wake.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
 
     async def _turn(self) -> str | None:
         """Make a backup if one is due; return what prevented it."""

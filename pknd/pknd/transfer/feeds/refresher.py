@@ -15,6 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
+from pknd.base.wakeup import Wakeup
 from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
@@ -82,7 +83,7 @@ class Refresher:
         self._online = online
         self._chance = chance
         self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
 
     @property
     def every(self) -> int:
@@ -100,17 +101,12 @@ class Refresher:
     async def run(self) -> None:
         """Look at each feed when it is due, as long as the daemon runs."""
         while True:
-            self._wake.clear()
             await self._keep_marked()
             now = self._env.now()
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
                 await self.look_at(due)
-            try:
-                async with asyncio.timeout(_LOOK_AGAIN_SECONDS):
-                    await self._wake.wait()
-            except TimeoutError:
-                pass
+            await self._wake.wait(_LOOK_AGAIN_SECONDS)
 
     async def look_at(
         self, feeds: Sequence[StoredFeed], told: Callable[[Looked], None] = lambda looked: None

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary, 
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.threads import from_any_thread
+from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
 from pknd.storage.environment import Environment
@@ -58,7 +58,7 @@ class Follower:
         self._known: set[bytes] = set()
         self._events: FolderEvents | None = None
         self._folders: frozenset[str] = frozenset()
-        self._wake = asyncio.Event()
+        self._wake = Wakeup()
         self._tell: Callable[[], None] = self._wake.set
         self._scan = Scan()
         self._scanned = 0.0
@@ -85,13 +85,9 @@ class Follower:
             while True:
                 await self._sit_out_pause()
                 await self._turn()
-                with suppress(TimeoutError):
-                    # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.
-                    async with asyncio.timeout(self._next() - self._env.monotonic()):
-                        await self._wake.wait()
+                if await self._wake.wait(self._next() - self._env.monotonic()):
                     self._is_dirty = True
                     self._noticed = self._noticed or self._env.monotonic()
-                self._wake.clear()
         finally:
             self._watch(frozenset())
 

@@ -312,7 +312,7 @@ async def test_a_fetch_that_ends_while_the_disk_works_waits_for_it(
         await until("a block to be on its way to the disk", began.is_set)
         got.cancel()
         await asyncio.wait((got,))
-        [fetch] = ben.daemon.network.fetcher._tasks
+        [fetch] = ben.daemon.network.fetcher._tasks._running
         await asyncio.wait((fetch,), timeout=0.2)
         assert not fetch.done()
         may_end.set()

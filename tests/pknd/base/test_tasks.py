@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from zeroconf import NotRunningException
 
-from pknd.base.tasks import kept_up
+from pknd.base.tasks import Tasks, kept_up
 from pknd.storage.store.errors import DiskFull
 
 
@@ -45,3 +45,28 @@ async def test_a_loop_that_keeps_failing_is_ended_by_cancelling_and_leaves_the_o
             task = tasks.create_task(kept_up("broken", broken, pause=0.0))
             await tenth.wait()
             task.cancel()
+
+
+async def test_stopping_also_ends_a_task_that_another_begins_while_it_ends() -> None:
+    tasks = Tasks()
+
+    async def work() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            tasks.begin(asyncio.Event().wait())
+
+    tasks.begin(work())
+    await asyncio.sleep(0)
+    await tasks.stop()
+    assert not tasks
+
+
+async def test_work_may_finish_before_the_stop_and_its_error_is_reported() -> None:
+    errors: list[BaseException] = []
+    tasks = Tasks(errors.append)
+    done = tasks.begin(asyncio.to_thread(int, "7"))
+    tasks.begin(asyncio.to_thread(int, "seven"))
+    await tasks.stop(grace=60)
+    assert done.result() == 7
+    assert [type(error) for error in errors] == [ValueError]
