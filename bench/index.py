@@ -24,7 +24,8 @@ from bench.report import Figure
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.text.sketch import length_code, length_of_code
 from pknd.library.search.local import statistics_of
-from pknd.storage.store.engine.database import open_database, open_reader
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader, add_terms
 from pknd.storage.store.index.postings import IndexedTerms

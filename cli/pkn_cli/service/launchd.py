@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_cli.failures import Failure
-from pkn_cli.service.manager import call
+from pkn_cli.service.calls import call
 
 
 class Launchd:

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import hashlib
-import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from pkn_cli.failures import Failure
-
-_SECONDS = 30.0
 _ERRORS = "service-errors"
 _SYSTEM: str = sys.platform
 
@@ -68,27 +64,3 @@ def daemon_command(home: Path) -> list[str]:
 def errors_file(home: Path) -> Path:
     """Return the file with the reasons why the service did not start."""
     return home / _ERRORS
-
-
-def call(*command: str) -> None:
-    """Run a command of the service manager.
-
-    Raises:
-        Failure: it is missing, or failed; with the first line that it printed.
-    """
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_SECONDS, check=False)
-    except FileNotFoundError:
-        raise Failure(
-            "no-service-manager",
-            f"this system has no {command[0]}",
-            "let your own start-up script run: pkn up",
-        ) from None
-    except subprocess.TimeoutExpired:
-        raise Failure("timed-out", f"{' '.join(command)} did not end within {_SECONDS:.0f} s") from None
-    if done.returncode != 0:
-        said = (done.stderr or done.stdout).strip().splitlines()
-        raise Failure(
-            "service-failed",
-            f"{' '.join(command)} failed: {said[0] if said else f'status {done.returncode}'}",
-        )

@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from pkn_cli.service.manager import call
+from pkn_cli.service.calls import call
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.
 _HOME_IN_USE = 75

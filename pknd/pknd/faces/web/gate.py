@@ -7,6 +7,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Callable
 from hashlib import blake2b
 
+HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
 """A browser that is slow to start still gets in."""

@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.base.services import Services
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import CLOSE_SECONDS
-from pknd.faces.web.gate import SECRET_BYTES, Gate
+from pknd.faces.web.gate import HOST, SECRET_BYTES, Gate
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 from pknd.storage.store.sources.served_feeds import served_feeds
@@ -25,7 +25,6 @@ from pknd.storage.store.sources.served_feeds import served_feeds
 if TYPE_CHECKING:
     from pknd.faces.web.face import Face
 
-HOST = "127.0.0.1"
 DEFAULT_PORT = 7868
 _PORT, _SECRET = "web:port", "web:secret"
 

@@ -29,7 +29,7 @@ from pknd.faces.web import (
     writing,
 )
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
-from pknd.faces.web.page import HOST
+from pknd.faces.web.gate import HOST
 
 _COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""

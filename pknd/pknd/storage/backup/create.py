@@ -27,7 +27,8 @@ from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
-from pknd.storage.store.engine.database import DATABASE_NAME, open_reader
+from pknd.storage.store.engine.database import DATABASE_NAME
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.social.people import device_block

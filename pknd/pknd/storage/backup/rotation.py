@@ -13,7 +13,7 @@ from pknd.storage.backup.completeness import INCOMPLETE, may_hold_more
 from pknd.storage.backup.create import MadeBackup, Progress, make_backup
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import known_author, read_device_key
-from pknd.storage.store.engine.database import open_reader
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
 
 KEPT = 7

@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.storage.store.contents.blocks import get_block, put_block
 from pknd.storage.store.engine.backups import backups, make_backup
-from pknd.storage.store.engine.database import open_reader
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get

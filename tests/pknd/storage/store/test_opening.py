@@ -22,8 +22,9 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.base.advice import in_words
 from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, KEPT_BACKUPS, backups, make_backup
-from pknd.storage.store.engine.database import open_database, open_reader
+from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.lock import HomeLock
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import (
     HomeInUse,
     OtherDatabase,

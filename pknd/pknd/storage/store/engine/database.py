@@ -12,6 +12,7 @@ from urllib.parse import quote
 from sqlite_utils import Database
 
 from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.engine.wal import damage_in_log
@@ -26,10 +27,8 @@ OLDEST_SQLITE = (3, 35, 0)
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
 """Up to here the file's structure is checked at every start (some 0.2 s); a larger one after a crash, and
 otherwise little by little after the start."""
-_BUSY_TIMEOUT_MS = 10_000
 _CACHED_STATEMENTS = 128
 """The default of sqlite3."""
-_READER_CACHE_KIB = 4 * 1024
 # The writer's pages of one group commit; beyond that SQLite spills into the log early, which is harmless.
 _WRITER_CACHE_KIB = 16 * 1024
 _LOG_PAGES = 4000
@@ -68,16 +67,6 @@ def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> s
             raise
     except (sqlite3.Error, OSError) as error:
         raise translated(error, path) from error
-    return connection
-
-
-def open_reader(path: Path) -> sqlite3.Connection:
-    """A connection that can only read; it belongs to one thread at a time."""
-    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
-    connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
-    connection.execute(f"PRAGMA cache_size = -{_READER_CACHE_KIB}")
-    connection.execute("PRAGMA temp_store = MEMORY")
-    connection.execute("PRAGMA query_only = ON")
     return connection
 
 
@@ -159,7 +148,7 @@ def _look(path: Path, checked_bytes: int) -> None:
 @contextlib.contextmanager
 def _looking(path: Path) -> Iterator[sqlite3.Connection]:
     with contextlib.closing(sqlite3.connect(uri_of(path), uri=True, isolation_level=None)) as connection:
-        connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
+        connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
         if connection.execute("PRAGMA application_id").fetchone()[0] not in (0, APPLICATION_ID):
             raise OtherDatabase(path)
         if connection.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
@@ -168,7 +157,7 @@ def _looking(path: Path) -> Iterator[sqlite3.Connection]:
 
 
 def _prepare(connection: sqlite3.Connection, path: Path) -> None:
-    connection.execute(f"PRAGMA busy_timeout = {_BUSY_TIMEOUT_MS}")
+    connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
     connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
     is_new = connection.execute("PRAGMA page_count").fetchone()[0] == 0
     if is_new:

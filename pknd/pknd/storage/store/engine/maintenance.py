@@ -14,9 +14,9 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.threads import stand_back
 from pknd.storage.store.engine.backups import make_backup
-from pknd.storage.store.engine.database import open_reader
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.engine.soundness import Soundness, problem_of
 from pknd.storage.store.errors import StoreDamaged
 

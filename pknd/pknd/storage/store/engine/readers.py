@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from pknd.storage.store.engine.database import open_reader
 from pknd.storage.store.engine.soundness import Soundness
 
 T = TypeVar("T")
@@ -18,6 +17,18 @@ T = TypeVar("T")
 READER_THREADS = 2
 MOST_WAITING_READS = 256
 """Readers beyond these wait before they are queued."""
+BUSY_TIMEOUT_MS = 10_000
+_READER_CACHE_KIB = 4 * 1024
+
+
+def open_reader(path: Path) -> sqlite3.Connection:
+    """A connection that can only read; it belongs to one thread at a time."""
+    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+    connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
+    connection.execute(f"PRAGMA cache_size = -{_READER_CACHE_KIB}")
+    connection.execute("PRAGMA temp_store = MEMORY")
+    connection.execute("PRAGMA query_only = ON")
+    return connection
 
 
 class ReaderPool:

@@ -8,7 +8,11 @@ from sqlite_utils import Database
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.relayed import KIND as RELAYED
+from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.remarks import REMARKS, add_remark
+from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.retract import remark_retraction
 
 _STATEMENTS = (
     # With the kind, the versions of an item are found without reading the remarks on it.
@@ -33,12 +37,6 @@ _STATEMENTS = (
 def remarks(db: Database) -> None:
     """Note what the remarks say that are held, and delete those that earlier programs kept after their
     authors had taken them back. Read what those programs could not."""
-    # These modules need the one that opens databases, which needs this one.
-    from pknd.storage.store.engine.erasure import erasure_needed
-    from pknd.storage.store.records.ingest import take_waiting
-    from pknd.storage.store.records.removal import remove_records
-    from pknd.storage.store.records.retract import remark_retraction
-
     for statement in _STATEMENTS:
         db.execute(statement)
     rows = db.conn.execute(f"SELECT rowid, block FROM record WHERE {REMARKS} AND understood").fetchall()  # noqa: S608

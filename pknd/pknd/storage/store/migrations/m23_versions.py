@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from sqlite_utils import Database
 
+from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.records.versions import refresh_item
 
 
 def dropped_and_hidden_versions(db: Database) -> None:
-    # These import the engine, which imports the migrations.
-    from pknd.storage.store.records.drops import apply_drop
-    from pknd.storage.store.records.ingest import take_waiting
-
     # Earlier programs mark all records of unknown kinds, and for a drop the mark means a proof.
     db.execute("UPDATE record SET shown = 0 WHERE kind = 'drop'")
     for held in list(of_kind(db.conn, "drop")):

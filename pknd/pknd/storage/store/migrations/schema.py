@@ -19,13 +19,13 @@ from pknd.storage.store.migrations.m10_comments import comment_words
 from pknd.storage.store.migrations.m12_invitations import invitations
 from pknd.storage.store.migrations.m13_feeds import feeds, served_feeds
 from pknd.storage.store.migrations.m14_folders import folders
+from pknd.storage.store.migrations.m16_web_pages import web_pages
 from pknd.storage.store.migrations.m17_removed_devices import removed_devices
 from pknd.storage.store.migrations.m19_large_homes import large_homes
 from pknd.storage.store.migrations.m21_handles import handles
 from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
 from pknd.storage.store.rows import parts, select_in
-from pknd.storage.store.sources.web_pages import web_pages
 
 SCHEMA_VERSION = 23
 """Raised with each migration: an older program refuses a home that a newer one has written."""

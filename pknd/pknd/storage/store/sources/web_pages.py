@@ -5,8 +5,6 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from sqlite_utils import Database
-
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
@@ -14,22 +12,6 @@ from pkn_protocol.search.bookmarks import has_page, page_words
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.index.doubted_authors import is_doubted
-
-_SCHEMA = (
-    "CREATE TABLE web_page (item BLOB PRIMARY KEY, text TEXT NOT NULL)",
-    """CREATE TRIGGER bookmark_went AFTER DELETE ON record WHEN old.kind = 'bookmark' BEGIN
-        DELETE FROM web_page WHERE item = old.item AND NOT EXISTS (
-            SELECT 1 FROM record WHERE item = old.item AND +kind = 'bookmark'
-        );
-    END""",
-)
-
-
-def web_pages(db: Database) -> None:
-    """Prepare the table. Earlier programs kept the words of others' pages without indexing them."""
-    for statement in _SCHEMA:
-        db.execute(statement)
-    reindex_pages(db.conn, [author for (author,) in db.execute("SELECT author FROM near")])
 
 
 def put_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
