@@ -27,8 +27,8 @@ class Wakeup:
             # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.
             async with asyncio.timeout(seconds):
                 await self._event.wait()
-        if gather:
-            await asyncio.sleep(gather)
+        # Also for 0 seconds: a loop that wakes itself must let others run.
+        await asyncio.sleep(gather)
         woken = self._event.is_set()
         self._event.clear()
         return woken

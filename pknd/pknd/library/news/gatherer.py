@@ -140,7 +140,7 @@ class Gatherer:
         self._watchers.discard(watcher)
 
     def add_follower(self, wakeup: Wakeup) -> None:
-        """Set an event whenever there is something new."""
+        """Wake a follower whenever there is something new."""
         self._followers.add(wakeup)
 
     def remove_follower(self, wakeup: Wakeup) -> None:
