@@ -24,8 +24,10 @@ _INLINE = re.compile(
 )
 # What may stand behind a target: a title, or the size of a picture.
 _TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
+_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
 _DEFINITION = re.compile(
-    rf"^[ >]{{0,9}}\[(?!\^)[^\[\]\n]{{1,{_MOST_CHARS}}}+\]:[ \t]*+(?:<([^<>\n]+)>|(\S+))", re.MULTILINE
+    rf"^[ >]{{0,9}}\[(?!\^)[^\[\]\n]{{1,{_MOST_CHARS}}}+\]:[ \t]*+(?:\r?\n[ \t]++)?(?:<([^<>\n]+)>|(\S+))",
+    re.MULTILINE,
 )
 _WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MOST_CHARS}}}+)\](?:\]|\[)")
 # Code within a wiki link is a part of it.
@@ -126,7 +128,7 @@ def found_links(body: str) -> list[FoundLink]:
 
 
 def with_plain_destinations(body: str) -> str:
-    """Rewrite the links that CommonMark does not read: templates, and paths with spaces."""
+    """Rewrite the links that CommonMark does not read: templates, paths with spaces, sizes of pictures."""
     parts, at = [], 0
     for link in found_links(body):
         target = _destination(link.target)
@@ -134,6 +136,9 @@ def with_plain_destinations(body: str) -> str:
         if target != link.target or (is_bare and _FILE_WITH_SPACES.fullmatch(target)):
             parts += [body[at : link.begin], target.replace(" ", "%20")]
             at = link.end
+        if is_bare and (size := _SIZE.match(body, link.end)):
+            parts.append(body[at : link.end])
+            at = size.end()
     return "".join([*parts, body[at:]])
 
 

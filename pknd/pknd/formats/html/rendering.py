@@ -37,6 +37,7 @@ from pknd.base.worker import Pipes
 from pknd.formats.capture.links import with_plain_destinations
 from pknd.formats.capture.marks import plain_inline
 from pknd.formats.html.anchors import anchor
+from pknd.formats.html.containers import container
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
 
@@ -48,6 +49,8 @@ _HEADING_ID = re.compile(r"\{:? ?#([\w.:-]+)[^{}]*\}$")
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=)[^{}\n]{0,200}\}")
 _WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
+_DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
+"""It makes an ordinary link of [[1]], as in pages clipped from Wikipedia."""
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _CALLOUT = re.compile(r"\[!(\w+)\][+-]?(.*)")
@@ -114,7 +117,7 @@ def _image(
 def _wiki_link(state: StateInline, silent: bool) -> bool:
     """`[[Name]]`, `[[Name|shown]]` and `![[picture.png]]`, as programs for notes write them."""
     found = _WIKI.match(state.src, state.pos)
-    if found is None:
+    if found is None or _DESTINATION.match(state.src, found.end()):
         return False
     if WEB.match(state.env.get("references", {}).get(found[2].upper(), {}).get("href", "")):
         # A citation such as [[1]], whose address the text defines.
@@ -265,6 +268,7 @@ def _markdown() -> MarkdownIt:
     markdown.use(
         dollarmath_plugin, renderer=_formula, double_inline=True, allow_space=False, allow_digits=False
     )
+    markdown.block.ruler.before("html_block", "container", container, {"alt": ["paragraph"]})
     markdown.inline.ruler.before("link", "wiki_link", _wiki_link)
     markdown.inline.ruler.before("emphasis", "marked", _marked)
     markdown.core.ruler.before("inline", "callouts", _callouts)
