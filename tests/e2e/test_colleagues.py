@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Node, running, wait_for
-from tests.pknd.formats.http_client.site import serving, told
+from tests.support.harness import Node, running, wait_for
+from tests.support.site import serving, told
 
 
 @pytest.fixture
@@ -19,6 +19,7 @@ def team(tmp_path: Path) -> Iterator[list[Node]]:
     with running(anna, *members):
         anna.pkn("config", "set", "reach", "off")
         for member in members:
+            member.pkn("config", "set", "reach", "relayed")
             member.connect(anna)
             member.trust(anna)
             anna.trust(member)
@@ -36,6 +37,7 @@ async def test_colleagues_are_near_in_the_circle(team: list[Node]) -> None:
     item = dario.publish("# Flutter\n\nA wing flutters.", "--to", "aero")
     dario.publish("# Moths\n\nA moth flutters around lamps.", "--to", "public")
     question = bruno.pkn("ask", "Who has the tunnel key?", "--to", "aero")["id"]
+    wait_for("Chiara to introduce the two", lambda: bruno.online() == dario.online() == 2)
     wait_for("the notes", lambda: len(bruno.query("flutters")) == len(chiara.query("flutters")) == 2)
     near, far = bruno.query("flutters", "--explain")
     assert (near["title"], near["distance"], far["distance"]) == ("Flutter", 1, None)
@@ -59,4 +61,3 @@ async def test_colleagues_are_near_in_the_circle(team: list[Node]) -> None:
         site.answers["/"] = told(b"Air flows. " * 100 + b"Winglets help.", kind="text/plain")
         await asyncio.to_thread(dario.pkn, "publish", site.url("/"), "--to", "aero")
     wait_for("the bookmark's words", lambda: bool(bruno.query("winglets")))
-    wait_for("Chiara to introduce the two", lambda: bruno.online() == dario.online() == 2)
