@@ -114,7 +114,7 @@ class Daemon:
             invitations=network.invitations,
             joins=network.joins,
             peers=network.directory,
-            config=self.storage.config,
+            config=self.social.settings,
             log=LogHistory(),
             browser=faces.browser,
             lifecycle=self,

@@ -69,6 +69,7 @@ OPEN: list[m.Message] = [
     ),
     m.Answers((m.AnswerHit(CID, 1234, "a passage", (2, 5), confirmed=True),), asked=3, more=True),
     m.Own((b"block",), more=True),
+    m.Seat("a" * 26 + "/aero", back=True),
     m.Join(KEY, "Bruno", b"data"),
     m.Joined(m.JoinState.EXPIRED, "Anna", b"data"),
     *(envelope.message for envelope in reach.ENVELOPES),

@@ -14,9 +14,11 @@ from pkn_protocol.invitations.invitation import (
     encode_invitation,
     hash_key,
 )
+from pkn_protocol.invitations.links import link_proof, pin_of
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.invitations.text import write_data, write_invitation
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
 
 Json = dict[str, Any]
@@ -49,15 +51,30 @@ def files() -> Json:
             {"name": "cut off", "text": text[:-2], "flaw": "INCOMPLETE"},
             {"name": "with a typing error", "text": text.replace("PKN2", "PKN3"), "flaw": "TYPO"},
             {"name": "of version 2", "text": _changed(0, 0x20), "flaw": "TOO_NEW"},
-            {"name": "of an unknown kind", "text": _changed(0, 0x12), "flaw": "TOO_NEW"},
+            {"name": "of an unknown kind", "text": _changed(0, 0x1F), "flaw": "TOO_NEW"},
+            {"name": "a link without a pin", "text": _changed(0, 0x12), "flaw": "TOO_NEW"},
             {"name": "without the prefix", "text": text[3:], "flaw": "NO_INVITATION"},
         ],
+        "link": _link(),
         "proof": {
             "secret": SECRET.hex(),
             "transcript": TRANSCRIPT.hex(),
             "person": proof_of(Kind.PERSON, SECRET, TRANSCRIPT).hex(),
             "device": proof_of(Kind.DEVICE, SECRET, TRANSCRIPT).hex(),
         },
+    }
+
+
+def _link() -> Json:
+    circle = named_circle(AUTHOR, "aero")
+    link = replace(PLAIN, kind=Kind.CIRCLE, addresses=HOME, pin=pin_of(SECRET, circle))
+    public, signature = link_proof(SECRET, TRANSCRIPT)
+    return {
+        "circle": circle,
+        "text": write_invitation(link),
+        "pin": link.pin.hex(),
+        "public": public.hex(),
+        "signature": signature.hex(),
     }
 
 

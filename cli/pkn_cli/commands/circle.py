@@ -39,7 +39,7 @@ def circle() -> None:
 @command(
     "new",
     prints="the circle's name and its people.",
-    examples=["pkn circle new garden anna bruno"],
+    examples=["pkn circle new garden anna bruno", "pkn circle new aero"],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1)
@@ -47,9 +47,12 @@ def new(app: App, name: str, people: tuple[str, ...]) -> None:
     """Make a circle of you and these people.
 
     They need not trust each other. What a member publishes to the circle goes to all of them. People who
-    trust you see the circle at once; others have to join it.
+    trust you see the circle at once; others have to join it. For a team, name nobody, and send
+    them the link from pkn invite --circle NAME.
     """
     _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people)))
+    if not people:
+        app.note(f"to let people join by a link: {app.typed(f'invite --circle {shlex.quote(name)}')}")
 
 
 @command(
@@ -97,12 +100,13 @@ def show(app: App, name: str) -> None:
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @click.option("--past/--no-past", default=False, help="Let them read what is there already (default: no).")
-def add(app: App, name: str, people: tuple[str, ...], past: bool) -> None:
+@click.option("--name", "called", metavar="NAME", help="Their name in the circle; also renames a member.")
+def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None) -> None:
     """Add people to your circle.
 
     They read what is published from now on. With --past they also read what is in the circle already.
     """
-    _changed(app, app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past)))
+    _changed(app, app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called)))
     if past:
         app.note(old_versions_note(app))
 
@@ -133,7 +137,8 @@ def delete(app: App, name: str) -> None:
 def leave(app: App, name: str) -> None:
     """Leave another person's circle.
 
-    Nothing of it reaches you any more. Its owner still sees you in the list. Undo: pkn circle join.
+    Nothing of it reaches you any more. You leave its list when your daemon next reaches the owner.
+    Undo: pkn circle join, unless the owner has removed you since.
     """
     _changed(app, app.answer(LEAVE_CIRCLE.of(name)), "left")
 
@@ -164,6 +169,8 @@ def _print(app: App, shown: Circle) -> None:
     rows = [["made by", _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
+    if shown.mine and shown.leavers:
+        app.note(f"left, and can come back until you remove them: {', '.join(map(_called, shown.leavers))}")
 
 
 def _reads(member: CircleMember) -> str:

@@ -38,7 +38,7 @@ def invite() -> None:
 @command(
     "new",
     prints="the invitation, and on a terminal also its QR code.",
-    examples=["pkn invite new", "pkn invite new --name Bruno --expires 12h"],
+    examples=["pkn invite new", "pkn invite new --name Bruno --expires 12h", "pkn invite new --circle aero"],
 )
 @click.option(
     "--expires",
@@ -49,18 +49,24 @@ def invite() -> None:
 )
 @options.petname
 @options.addresses
-def new(app: App, minutes: int | None, name: str | None, addresses: tuple[str, ...]) -> None:
-    """Make an invitation for one person.
+@click.option("--circle", metavar="CIRCLE", help="Make a link with which many people join your circle.")
+def new(
+    app: App, minutes: int | None, name: str | None, addresses: tuple[str, ...], circle: str | None
+) -> None:
+    """Make an invitation for one person, or a link for a circle.
 
     Send it to them, or let them scan the code. They type pkn join with it. Then you both trust each other:
     each can read what the other publishes to trusted people, earlier items too.
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
+    A link works for all who have it, until it expires or you remove a member. They read and write in the
+    circle, earlier items too. It makes nobody trust anybody.
+
     It has the addresses of this machine, and of up to two friends who can pass the guest on from the
     internet. Undo: pkn invite remove.
     """
-    request = InviteRequest(minutes, name, addresses)
+    request = InviteRequest(minutes, name, addresses, circle)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     print_invitation(app, app.result(Invitation, reply))
@@ -86,10 +92,14 @@ def list_invitations(app: App) -> None:
 
 
 def _name(one: Invitation) -> str:
+    if one.circle is not None:
+        return f"the circle {harmless(one.circle)}"
     return "a device of yours" if one.kind == "device" else person_name(one.petname, one.name)
 
 
 def _state(one: Invitation) -> str:
+    if one.suspended:
+        return "ended by a removal or restore"
     match one.state:
         case InvitationState.USED:
             return f"used {ago(one.used or one.made)}"
@@ -133,6 +143,8 @@ def remove(app: App, number: int) -> None:
     """Remove an invitation, so that nobody can use it any more."""
     gone = app.answer(REMOVE_INVITATION.of(number))
     app.say(f"invitation {gone.number} is removed")
+    if gone.circle is not None:
+        app.note(f"people who joined by it stay in {harmless(gone.circle)}")
     if gone.state is InvitationState.USED and gone.person:
         name = harmless(gone.petname or gone.name or "")
         app.note(f"you still trust {name or 'the person who used it'}; {app.typed('untrust')} changes that")

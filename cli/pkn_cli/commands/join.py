@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from pkn_cli import options
@@ -9,18 +11,22 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold
-from pkn_cli.output.amounts import age, moment
+from pkn_cli.output.amounts import age, count, moment
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
+from pkn_protocol.control.status import SET_SETTING, SettingRequest
 
 
 @command(
     "join",
-    prints="what your daemon now knows about the inviter, or why it could not connect.",
+    prints="what your daemon now knows about the inviter or the circle, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
         "pkn join",
@@ -36,6 +42,8 @@ def join(app: App, words: tuple[str, ...], name: str | None, number: int | None)
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
     earlier items too. You need not compare fingerprints. Undo: pkn untrust.
+
+    A circle's link makes you a member instead, and nobody trusts anybody. Undo: pkn circle leave.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
     expires, also after a restart.
@@ -56,6 +64,8 @@ def _join(app: App, invitation: str, name: str | None) -> None:
     found = read(Joining, reply)
     if app.json:
         app.print_json(reply)
+    elif found.circle is not None:
+        _welcome(app, found.circle)
     elif found.person is not None:
         person = found.person
         print_person(person, key=False)
@@ -69,6 +79,17 @@ def _join(app: App, invitation: str, name: str | None) -> None:
             "not connected yet",
             f"your daemon goes on trying until {moment(found.expires)}; {app.typed('join')} shows the state",
         )
+
+
+def _welcome(app: App, circle: Circle) -> None:
+    name, typed = harmless(circle.name), shlex.quote(circle.name)
+    app.say(f"You are in {name} now, with {count(len(circle.members), 'other person', 'other people')}")
+    app.note(f"its items are on their way: {app.typed(f'list --circle {typed}')}")
+    app.note(f"its people read what you publish with --to {typed}; the link made nobody trust anybody")
+    if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
+        app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
+    else:
+        app.note(f"to publish there by default: {app.typed(f'config set default_audience {typed}')}")
 
 
 def _print_problems(found: Joining) -> None:

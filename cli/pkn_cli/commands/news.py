@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Sequence
 
 import click
 
@@ -25,6 +26,7 @@ from pkn_protocol.control.news import (
     MARK_SEEN,
     MOST_LINES,
     NEWS,
+    MemberChange,
     News,
     NewsFilter,
     SeenRequest,
@@ -69,7 +71,7 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: st
     else:
         _print(app, found, following=False)
     sys.stdout.flush()
-    if found.lines or found.trusting or found.joined:
+    if found.lines or found.trusting or found.joined or found.members:
         if not peek:
             _mark_seen(app, found, circle)
         if found.left:
@@ -94,7 +96,7 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool) -> None:
         else:
             _print(app, found, following=True)
         sys.stdout.flush()
-        if (found.lines or found.trusting or found.joined) and not peek:
+        if (found.lines or found.trusting or found.joined or found.members) and not peek:
             _mark_seen(app, found, wanted.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
@@ -110,12 +112,28 @@ def _print(app: App, found: News, *, following: bool) -> None:
             else f"{name} joined by your invitation"
         )
         app.advise(f"{event}; you trust each other now")
+    _print_members(app, found.members)
     for one in found.trusting:
         name = claimed_name(one.name) if one.name else key_ref(one.id)
         app.advise(f"{name} trusts you; to trust them back: {app.typed(f'trust {key_ref(one.id)}')}")
     numbered = not following and remember_items(app.home, [id_of(line.item) for line in found.lines])
     for number, line in enumerate(found.lines, 1):
         print_news(line, line_number(number, len(found.lines)) if numbered else "")
+
+
+def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
+    newcomers: dict[str, list[str]] = {}
+    for one in changes:
+        name, circle = claimed_name(one.name) if one.claimed else harmless(one.name), harmless(one.circle)
+        if one.present:
+            newcomers.setdefault(circle, []).append("you" if one.own else name)
+            continue
+        app.advise(f"you are no longer in {circle}" if one.own else f"{name} has left {circle}")
+        if one.trusted:
+            untrust = app.typed(f"untrust {key_ref(one.id)}")
+            app.advise(f"{name} still reads all that you publish to trusted people; to end that: {untrust}")
+    for circle, names in newcomers.items():
+        app.advise(f"{', '.join(names)} joined {circle}")
 
 
 def _mark_seen(app: App, found: News, circle: str | None) -> None:

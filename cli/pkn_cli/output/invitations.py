@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 
 from pkn_cli.context import App
@@ -20,8 +21,13 @@ def print_invitation(app: App, one: Invitation) -> None:
     if one.state is not InvitationState.OPEN:
         app.say(harmless(one.invitation))
         was = "expired" if one.state is InvitationState.EXPIRED else "was used"
+        event = (
+            "was ended by a removal or restore" if one.suspended else f"{was} {ago(one.used or one.expires)}"
+        )
         again = app.typed("device invite" if one.kind == "device" else "invite")
-        app.note(f"it {was} {ago(one.used or one.expires)}; to make another one: {again}")
+        if one.circle is not None:
+            again += f" --circle {shlex.quote(one.circle)}"
+        app.note(f"it {event}; to make another one: {again}")
         return
     code = qr_code(one.invitation, beside=_OTHER_LINES)
     for line in code:
@@ -30,6 +36,10 @@ def print_invitation(app: App, one: Invitation) -> None:
     if one.kind == "device":
         app.note(f"on your new machine type: pkn up --join TEXT; it works once, until {moment(one.expires)}")
         app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
+    elif one.circle is not None:
+        app.note(f"each person types: pkn join LINK; it works many times, until {moment(one.expires)}")
+        ending = app.typed(f"invite remove {one.number}")
+        app.note(f"anybody who has it can read all of {harmless(one.circle)}; to end it: {ending}")
     else:
         app.note(
             f"send it to one person, who types: pkn join TEXT; it works once, until {moment(one.expires)}"

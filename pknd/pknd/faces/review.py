@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import Services
-from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.audiences import audience_label, circle_label
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, Pause
@@ -99,7 +99,11 @@ class SharingReview:
             yield ReviewEntry("feed", str(feed.number), text)
         for one in (await services.invitations.invitations()).invitations:
             if one.state is InvitationState.OPEN:
-                guest = "a new machine of yours" if one.kind == "device" else one.petname or "a person"
+                guest = (
+                    "a new machine of yours"
+                    if one.kind == "device"
+                    else one.circle or one.petname or "a person"
+                )
                 yield ReviewEntry("invitation", str(one.number), f"number {one.number}, for {guest}")
         for join in (await services.joins.joins()).joins:
             if join.state is JoinState.TRYING:
@@ -117,7 +121,7 @@ def old_trust(pause: Pause, view: PeopleView, default_audience: str) -> str | No
     if not pause.is_on:
         return None
     facts = [
-        f"the default audience is {default_audience}",
+        f"the default audience is {audience_label(view, default_audience)}",
         f"you trust {_names(view, view.trusted, _MOST_NAMED)}",
         *(f"{name} has {_names(view, members, _MOST_NAMED)}" for name, members in _circles(view).items()),
     ]

@@ -45,6 +45,7 @@ class FacesWing:
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(self.review.alerts)
+        report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
         report.add_check(network.port_mapper.alerts)
 

@@ -90,7 +90,8 @@ class LibraryWing:
         self.pages = Pages(env, config, people, publisher, items)
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
-        # It is news that somebody joined by an invitation.
+        # It is news that somebody joined by an invitation, or joined or left a circle.
+        social.people.refreshed.add(gatherer.wake_followers)
         social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)
         storage.config_changed.add(self._rename)
         self.loops: dict[str, Loop] = {

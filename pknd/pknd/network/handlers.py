@@ -65,6 +65,7 @@ class PeerHandlers:
         self.wing.fetcher.look_for_work()
         self.wing.late_writes.begin(self.met(link))
         self.wing.joining.met(link)
+        self.wing.seats.wake.set()
         async with self.wing.exchange.serving(link):
             await self.wing.sync.serve(link)
 
@@ -96,7 +97,7 @@ class PeerHandlers:
             case m.Get():
                 # Strangers get blocks over HTTP only, where they share a budget.
                 yield m.Blocks(())
-            case m.Join():
+            case m.Join() | m.Seat():
                 yield await self.wing.host.answer(link.peer, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():
                 yield await self.wing.reach.answer(link, message)

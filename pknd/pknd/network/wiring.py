@@ -28,6 +28,7 @@ from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import Host, PersonAdmission
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joining, PersonAcceptance
+from pknd.network.invitations.leaving import SeatRequests
 from pknd.network.invitations.service import InvitationDesk
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.conduct import Conduct
@@ -128,6 +129,9 @@ class NetworkWing:
         )
         ways = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joining(env, people, channel, self.introducers, ways, reached=self.directory.reached)
+        self.seats = SeatRequests(env, channel)
+        social.circles.tell_owner = self.seats.tell
+        people.refreshed.add(self.seats.wake.set)
         self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync)
@@ -145,6 +149,7 @@ class NetworkWing:
             "reach": self.reach.run,
             "hold": self.holding.run,
             "join": self.joining.run,
+            "seats": self.seats.run,
             "own state": self.exchange.run,
             "watch": self._watch,
             "maintain": self._keep_maintaining,

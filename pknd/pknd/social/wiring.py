@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pknd.base.listeners import Listeners
 from pknd.social.people.circles import NamedCircles
+from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
@@ -31,6 +32,7 @@ class SocialWing:
         self.people = people = People(env, max_disk=storage.max_disk)
         self.recovery = Recovery(env, storage.home.keys, people)
         self.circles = NamedCircles(env, people)
+        self.settings = UserSettings(config, people)
         self.changed = Listeners[[]]()
         """Told when trust, names or circles have changed."""
         config.worked_out = lambda key: people.view.names.get(env.keys.author) if key == "name" else None

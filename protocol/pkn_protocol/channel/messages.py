@@ -446,6 +446,10 @@ class JoinState(IntEnum):
     """Another guest was admitted."""
     NOT_NOW = 4
     """The inviter's machine cannot admit anybody at the moment."""
+    SUSPENDED = 5
+    """The link is older than a removal or a restore."""
+    FULL = 6
+    """The circle has no room for another member."""
 
 
 @value_class
@@ -459,8 +463,16 @@ class Join:
 
 
 @value_class
+class Seat:
+    """A request to the owner of a named circle: the sender leaves it, or is `back` after leaving."""
+
+    circle: str
+    back: bool = False
+
+
+@value_class
 class Joined:
-    """The reply to `Join`. `name` and `data` as there."""
+    """The reply to `Join` and `Seat`. `name` and `data` as in `Join`."""
 
     state: JoinState
     name: str = ""
@@ -614,6 +626,7 @@ Message: TypeAlias = (
     | Answers
     | Join
     | Joined
+    | Seat
     | Seek
     | Present
     | Introduce

@@ -34,6 +34,8 @@ class Circle:
     members: tuple[CircleMember, ...]
     items: int
     warnings: tuple[str, ...] = ()
+    leavers: tuple[CircleMember, ...] = ()
+    """People who left by themselves. They can come back until the owner removes them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,10 +45,12 @@ class Circles:
 
 @dataclass(frozen=True, slots=True)
 class CircleRequest:
-    """People to put into a circle, or to take out of it. `past`: they may read what is there already."""
+    """People to put into a circle, or to take out of it. `past`: they may read what is there already.
+    `name` is the name in the circle of one person who is added or is a member (null: the one they claim)."""
 
     people: tuple[str, ...] = ()
     past: bool = False
+    name: str | None = None
 
 
 CIRCLES = Route("GET /v1/circles", NOTHING, Circles, "List the user's circles")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import NOTHING, Route
 
@@ -18,11 +19,12 @@ class InvitationState(StrEnum):
 @dataclass(frozen=True, slots=True)
 class InviteRequest:
     """`minutes` until it expires (null: a week); `petname` for the guest (null: the name that they claim);
-    `addresses` besides those of the machine, as HOST[:PORT]."""
+    `addresses` besides those of the machine, as HOST[:PORT]. With `circle` it is a link into that circle."""
 
     minutes: int | None = None
     petname: str | None = None
     addresses: tuple[str, ...] = ()
+    circle: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +35,9 @@ class Invitation:
     `local`: only programs on this machine reach the addresses. `person` is the did:key of the guest who used
     it, `name` their claimed name. `introducers` are the addresses of friends who pass the guest on.
     `open_port` is a sentence about the port that the router has opened.
+
+    A link has the kind `circle`, and names it. It is `suspended`, with the state `expired`, after a removal
+    or a restore.
     """
 
     number: int
@@ -49,6 +54,8 @@ class Invitation:
     used: int | None = None
     introducers: tuple[str, ...] = ()
     open_port: str | None = None
+    circle: str | None = None
+    suspended: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +93,7 @@ class Joining:
     invitation expires.
 
     `problems` are those of the last try, `ended` says why there will be no other. `person` is the inviter,
-    once joined. Times are in ms since the epoch.
+    once joined; a link gives the `circle` instead. Times are in ms since the epoch.
     """
 
     number: int
@@ -99,6 +106,7 @@ class Joining:
     petname: str | None = None
     ended: str | None = None
     person: Person | None = None
+    circle: Circle | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,11 +81,28 @@ class Joined:
 
 
 @dataclass(frozen=True, slots=True)
+class MemberChange:
+    """Person who has joined a circle (`present`), or is no longer in it. `own`: it is the user.
+
+    `trusted`: the user trusts them, so they go on reading all that is for trusted people.
+    """
+
+    circle: str
+    id: str
+    name: str
+    claimed: bool
+    present: bool
+    time: int
+    own: bool = False
+    trusted: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class News:
     """What came since news were last marked as seen, at `looked` (null: never): first what concerns you most.
 
     `total` counts items. `left` lines found no room, and come when these are seen. Whoever has shown the
-    lines marks all up to `upto` as seen. `trusting` and `joined` are told once, too.
+    lines marks all up to `upto` as seen. `trusting`, `joined` and `members` are told once, too.
     """
 
     lines: tuple[NewsLine, ...]
@@ -95,6 +112,7 @@ class News:
     looked: int | None = None
     trusting: tuple[Truster, ...] = ()
     joined: tuple[Joined, ...] = ()
+    members: tuple[MemberChange, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,8 +28,9 @@ _PORT_BYTES = 2
 _CHECK_BYTES = 2
 _HEAD_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
 LEAST_BYTES = _HEAD_BYTES + _CHECK_BYTES
-_IP, _NAME, _INTRODUCER = 0, 1, 2
-"""Types of entries. Readers skip 3, which is for later."""
+PIN_BYTES = 12
+_IP, _NAME, _INTRODUCER, _PIN = 0, 1, 2, 3
+"""Types of entries. Only the first pin of a link counts; other entries of its type are for later."""
 _MOST_ENTRY_BYTES = 63
 _IP_BYTES = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
@@ -42,6 +43,8 @@ class Kind(IntEnum):
     """Two people who will trust each other."""
     DEVICE = 1
     """A further machine of the same person."""
+    CIRCLE = 2
+    """A link: any number of people who join a named circle."""
 
 
 class Flaw(Enum):
@@ -80,6 +83,8 @@ class Invitation:
     addresses: tuple[Address, ...]
     introducers: tuple[Address, ...] = ()
     """Listeners of the inviter's friends, who pass the guest on."""
+    pin: bytes = b""
+    """The hash by which a link names its circle."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -91,17 +96,19 @@ def hash_key(author: AuthorId) -> bytes:
     return blake2b(author, digest_size=_HASH_BYTES, person=b"pkn invited key1").digest()
 
 
-def fitting_introducers(introducers: Iterable[Address], beside: Iterable[Address]) -> tuple[Address, ...]:
+def fitting_introducers(
+    introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b""
+) -> tuple[Address, ...]:
     """Choose the introducers that an invitation has room for beside some addresses."""
-    taken = len(_entries(beside, ()))
+    taken = len(_entries(beside, (), pin))
     return _fitting(introducers, _introducer_entry, taken)[:MOST_INTRODUCERS]
 
 
 def fitting_addresses(
-    addresses: Iterable[Address], introducers: Iterable[Address] = ()
+    addresses: Iterable[Address], introducers: Iterable[Address] = (), pin: bytes = b""
 ) -> tuple[Address, ...]:
     """Choose the addresses that an invitation has room for, the first ones first."""
-    return _fitting(addresses, _address_entry, len(_entries((), introducers)))[:MOST_ADDRESSES]
+    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin)))[:MOST_ADDRESSES]
 
 
 def _fitting(
@@ -119,7 +126,7 @@ def _fitting(
 
 def encode_invitation(invitation: Invitation) -> bytes:
     """Write an invitation whose addresses are known to fit."""
-    entries = _entries(invitation.addresses, invitation.introducers)
+    entries = _entries(invitation.addresses, invitation.introducers, invitation.pin)
     length = LEAST_BYTES + len(entries)
     if length > MOST_BYTES:
         raise ValueError("too many addresses")
@@ -152,6 +159,11 @@ def decode_invitation(data: bytes) -> Invitation:
     expiry_at = secret_at + SECRET_BYTES
     entries = list(_read_entries(body[_HEAD_BYTES:]))
     inner = [entry for kind, content in entries if kind == _INTRODUCER for entry in _read_entries(content)]
+    pin = b""
+    if kind == Kind.CIRCLE:
+        pin = next((content for entry, content in entries if entry == _PIN), b"")
+        if len(pin) != PIN_BYTES:
+            raise BadInvitation(Flaw.TOO_NEW)
     return Invitation(
         Kind(kind),
         data[2:secret_at],
@@ -159,6 +171,7 @@ def decode_invitation(data: bytes) -> Invitation:
         int.from_bytes(data[expiry_at:_HEAD_BYTES], "big") * MINUTE_MS,
         tuple(_addresses(entries))[:MOST_ADDRESSES],
         tuple(_addresses(inner))[:MOST_INTRODUCERS],
+        pin,
     )
 
 
@@ -166,8 +179,11 @@ def _checksum(body: bytes) -> bytes:
     return sha256(body).digest()[:_CHECK_BYTES]
 
 
-def _entries(addresses: Iterable[Address], introducers: Iterable[Address]) -> bytes:
-    return b"".join(filter(None, (*map(_address_entry, addresses), *map(_introducer_entry, introducers))))
+def _entries(addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes) -> bytes:
+    first = _entry(_PIN, pin) if pin else None
+    return b"".join(
+        filter(None, (first, *map(_address_entry, addresses), *map(_introducer_entry, introducers)))
+    )
 
 
 def _introducer_entry(address: Address) -> bytes | None:

@@ -6,7 +6,7 @@ Rosters can come in any order and from any member. The state of a circle is a pu
 from __future__ import annotations
 
 from base64 import b32encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import field, replace
 from hashlib import blake2b
 from unicodedata import normalize
@@ -21,7 +21,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import MOST_MEMBERS as MOST_MEMBERS
-from pkn_protocol.records.membership import Membership, merged_members, read_membership
+from pkn_protocol.records.membership import Membership, mark, merged_members, read_membership
 from pkn_protocol.records.model import Grant, Record
 from pkn_protocol.values import value_class
 
@@ -29,6 +29,8 @@ ROSTER_FIELD = "roster"
 """Of a grant: name and members of the circle, readable with the epoch's key."""
 CIRCLE_NAME_BYTES = 32
 """With the 27 characters before it, a name fits into `audience`."""
+MEMBER_NAME_BYTES = 32
+"""The names of all people in a circle fit into a grant in place of its earlier keys."""
 MOST_EPOCHS = 65_535
 _FIRST_BYTES = 2
 _ENTRY_BYTES = KEY_BYTES + _FIRST_BYTES
@@ -44,6 +46,7 @@ class Roster:
 
     `number` counts the circle's epochs from 0. `members` has the people beside the owner, each with the first
     epoch that they may read. Epochs before `start` are of a deleted circle that had this name.
+    `quit` is the time in `membership.left` of a member who asked for this roster in order to leave.
     """
 
     owner: AuthorId
@@ -55,6 +58,8 @@ class Roster:
     id: Cid
     membership: Membership = field(default_factory=Membership)
     start: int = 0
+    names: Mapping[AuthorId, str] = field(default_factory=dict)
+    quit: int = 0
 
     @property
     def circle(self) -> str:
@@ -76,6 +81,12 @@ class NamedCircle:
     last: Roster
     epochs: Mapping[bytes, int]
     is_forked: bool = False
+    names: Mapping[AuthorId, str] = field(default_factory=dict)
+    """The names in the circle, those of former members too."""
+    leavers: Mapping[AuthorId, int] = field(default_factory=dict)
+    """People who left by themselves and were not removed since, each with their first epoch."""
+    removals: frozenset[int] = frozenset()
+    """The times at which the owner removed people."""
 
     @property
     def id(self) -> str:
@@ -131,6 +142,12 @@ def is_circle_name(name: str) -> bool:
     )
 
 
+def member_name(text: str) -> str:
+    """Make a person's name fit for a roster; it may become empty."""
+    line = normalize("NFC", "".join(char if char.isprintable() and char != "/" else " " for char in text))
+    return " ".join(line.split()).encode()[:MEMBER_NAME_BYTES].decode(errors="ignore").rstrip()
+
+
 def seal_roster(
     name: str,
     number: int,
@@ -141,6 +158,8 @@ def seal_roster(
     nonce: bytes,
     membership: Membership | None = None,
     start: int = 0,
+    names: Mapping[AuthorId, str] | None = None,
+    quit_at: int = 0,
 ) -> bytes:
     """The field `roster` of a grant; `nonce`: 24 random bytes.
 
@@ -153,6 +172,10 @@ def seal_roster(
     optional = {} if membership is None else membership.fields(sorted(members))
     if start:
         optional["start"] = start
+    if names:
+        optional["names"] = "/".join(member_name(names.get(one, "")) for one in (owner, *sorted(members)))
+    if quit_at:
+        optional["quit"] = quit_at
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
         encode({"name": name, "number": number, "members": listed, **optional}),
         epoch.tag + owner,
@@ -186,8 +209,29 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
     if not is_circle_name(name) or len(listed) % _ENTRY_BYTES:
         return None
     members = {AuthorId(one[:KEY_BYTES]): int.from_bytes(one[KEY_BYTES:], "big") for one in entries}
+    # Earlier programs ignore these two fields, so a bad one must not make the roster count as absent.
+    names, quit_at = _names(fields.take("names"), [grant.author, *members]), fields.take("quit")
     members.pop(grant.author, None)
-    return Roster(grant.author, name, number, members, epoch.tag, grant.time, grant.id, membership, start)
+    return Roster(
+        grant.author,
+        name,
+        number,
+        members,
+        epoch.tag,
+        grant.time,
+        grant.id,
+        membership,
+        start,
+        names,
+        quit_at if isinstance(quit_at, int) else 0,
+    )
+
+
+def _names(value: object, people: Sequence[AuthorId]) -> dict[AuthorId, str]:
+    names = value.split("/") if isinstance(value, str) else []
+    if len(names) != len(people):
+        return {}
+    return {one: name for one, name in zip(people, names, strict=True) if name and name == member_name(name)}
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
@@ -205,8 +249,30 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
         members, membership = merged_members([(one.members, one.membership) for one in known])
         start = max(one.start for one in known)
         last = replace(known[-1], members=members, membership=membership, start=start)
-        found[circle] = NamedCircle(last, epochs, is_forked=last != known[-1])
+        since_start = [one for one in known if one.number >= start]
+        quits = {one.quit for one in since_start if one.quit}
+        found[circle] = NamedCircle(
+            last,
+            epochs,
+            is_forked=last != known[-1],
+            names={person: name for one in since_start for person, name in one.names.items()},
+            leavers=_leavers(since_start, last, quits) if quits else {},
+            removals=frozenset({time for one in known for time in one.membership.left.values()} - quits),
+        )
     return found
+
+
+def _leavers(known: Sequence[Roster], last: Roster, quits: set[int]) -> dict[AuthorId, int]:
+    firsts = {person: first for one in known for person, first in one.members.items()}
+    joined = {person: time for one in known for person, time in one.membership.joined.items()}
+    # Another device of the owner may have removed a person before this one let them leave.
+    removed = {who: time for one in known for who, time in one.membership.left.items() if time not in quits}
+    return {
+        person: first
+        for person, first in firsts.items()
+        if last.membership.left.get(mark(person)) in quits
+        and removed.get(mark(person), 0) <= joined.get(person, 0)
+    }
 
 
 def _roster_key(epoch: EpochKey, nonce: bytes) -> bytes:

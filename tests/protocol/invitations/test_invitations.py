@@ -22,8 +22,10 @@ from pkn_protocol.invitations.invitation import (
     fitting_addresses,
     hash_key,
 )
+from pkn_protocol.invitations.links import proves_link, read_welcome, write_welcome
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.invitations.text import read_invitation, write_invitation
+from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import AuthorId
 from tests.vectors import invitations
 
@@ -115,7 +117,7 @@ addresses = st.builds(
 )
 sent = st.builds(
     Invitation,
-    st.sampled_from(Kind),
+    st.sampled_from([Kind.PERSON, Kind.DEVICE]),
     st.binary(min_size=16, max_size=16),
     st.binary(min_size=16, max_size=16),
     st.integers(0, 2**32 - 1).map(MINUTE_MS.__mul__),
@@ -144,4 +146,16 @@ def test_two_introducers_will_have_room_beside_the_usual_addresses() -> None:
 
 def test_a_proof_is_worth_nothing_elsewhere() -> None:
     proofs = {proof_of(kind, secret, end) for kind in Kind for secret in (b"a", b"b") for end in (b"1", b"2")}
-    assert len(proofs) == 8
+    assert len(proofs) == 4 * len(Kind)
+
+
+def test_a_link_is_checked_with_its_public_key_and_names_one_circle() -> None:
+    vector = VECTORS["link"]
+    public, signature = bytes.fromhex(vector["public"]), bytes.fromhex(vector["signature"])
+    assert proves_link(public, invitations.TRANSCRIPT, signature)
+    assert not proves_link(public, bytes(32), signature)
+    link = read_invitation(vector["text"])
+    assert (link.addresses, link.pin.hex()) == (invitations.HOME, vector["pin"])
+    assert read_welcome(write_welcome(vector["circle"], [b"a"]), link) == (vector["circle"], [b"a"])
+    with pytest.raises(BadField):
+        read_welcome(write_welcome(vector["circle"] + "s", []), link)

@@ -7,8 +7,10 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ListFilter
+from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Near, field, go_to
 
 _ITEMS = 50
@@ -19,7 +21,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/circles", _all),
         web.get("/circle", _one),
-        web.post("/circles/{act:new|add|remove|delete|leave|join}", _act),
+        web.post("/circles/{act:new|add|remove|delete|leave|join|default}", _act),
     ]
 
 
@@ -36,7 +38,22 @@ async def _one(request: web.Request) -> web.StreamResponse:
     found = await face.services.items.listed(wanted) if circle.joined else None
     members = {one.id for one in circle.members}
     others = [one for one in _candidates(near) if one.id not in members]
-    return face.page(request, "circle.html", circle=circle, near=near, found=found, others=others)
+    links = [
+        one
+        for one in (await face.services.invitations.invitations()).invitations
+        if one.circle == circle.name
+    ]
+    is_default = (await face.services.config.setting("default_audience")).value == circle.name
+    return face.page(
+        request,
+        "circle.html",
+        links=links,
+        is_default=is_default,
+        circle=circle,
+        near=near,
+        found=found,
+        others=others,
+    )
 
 
 async def _act(request: web.Request) -> web.StreamResponse:
@@ -46,9 +63,15 @@ async def _act(request: web.Request) -> web.StreamResponse:
     people = tuple(one for one in fields.getall("person", ()) if isinstance(one, str))
     with_people = {"new": circles.new, "add": circles.add, "remove": circles.remove}
     if act in with_people:
-        circle = await with_people[act](name, CircleRequest(people, past=field(fields, "past") == "yes"))
+        wanted = CircleRequest(people, field(fields, "past") == "yes", field(fields, "called") or None)
+        circle = await with_people[act](name, wanted)
+    elif act == "default":
+        circle = await circles.circle(name)
+        await face.services.config.set("default_audience", circle.name)
     else:
         circle = await {"delete": circles.delete, "leave": circles.leave, "join": circles.join}[act](name)
+    if act == "join" and not circle.joined:
+        raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
     return go_to("/circles" if act == "delete" else "/circle?" + urlencode({"name": circle.name}))
 
 

@@ -52,6 +52,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         left=news.left,
         trusting=news.trusting,
         joined=news.joined,
+        members=news.members,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
         mine=mine.items,
@@ -85,7 +86,9 @@ async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
 
 
 def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
-    return digest((news.upto, news.total, news.trusting, news.joined, [one.id for one in questions]))
+    return digest(
+        (news.upto, news.total, news.trusting, news.joined, news.members, [one.id for one in questions])
+    )
 
 
 async def _events(request: web.Request) -> web.StreamResponse:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from urllib.parse import urlencode
 
 from aiohttp import web
 from markupsafe import Markup
@@ -15,6 +16,7 @@ from pknd.faces.web.face import FACE, field, go_to
 
 _DIAL_SECONDS = 15.0
 _MODULE_PIXELS = 6
+_MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
 
 def routes() -> list[web.RouteDef]:
@@ -31,7 +33,8 @@ async def _invite(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     name = " ".join(field(fields, "name").split()) or None
-    made = await face.services.invitations.invite(InviteRequest(petname=name))
+    minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
+    made = await face.services.invitations.invite(InviteRequest(minutes, name, circle=circle))
     return go_to(f"/invitations/{made.number}")
 
 
@@ -48,7 +51,7 @@ async def _remove(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     gone = await face.services.invitations.remove(int(request.match_info["number"]))
-    return go_to("/devices" if gone.kind == "device" else "/people")
+    return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
 
 
 async def _connect(request: web.Request) -> web.StreamResponse:
@@ -58,6 +61,8 @@ async def _connect(request: web.Request) -> web.StreamResponse:
     given = field(fields, "address").strip()
     if _is_invitation(given):
         joining = await face.services.joins.join(JoinRequest(given))
+        if joining.circle is not None:
+            return go_to("/circle?" + urlencode({"name": joining.circle.name}))
         return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
     async with asyncio.timeout(_DIAL_SECONDS):
         peer = await face.services.peers.connect(ConnectRequest(given))

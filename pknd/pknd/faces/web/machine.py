@@ -51,6 +51,7 @@ async def _show(
         for one in settings.settings
     }
     values |= {"name": status.name} | (typed or {})
+    circles = {values["default_audience"], *(one.name for one in await face.circles())}
     return face.page(
         request,
         "machine.html",
@@ -58,6 +59,7 @@ async def _show(
         state=status,
         around=around,
         values=values,
+        circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
         trouble=trouble,
     )

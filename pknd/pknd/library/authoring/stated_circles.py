@@ -21,7 +21,7 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
     if captured.circle is None:
         return captured
     try:
-        audience = find_audience(view, captured.circle)
+        audience = find_audience(view, captured.circle, members=False)
     except DomainError:
         return captured
     # The warning that there is no such audience begins with the reason.

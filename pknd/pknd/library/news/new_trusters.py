@@ -38,5 +38,8 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
             inviter=not saved.own,
         )
         for saved in joined_after(db, after)
-        if saved.person is not None and saved.joined is not None and saved.person in view.trusted
+        if saved.person is not None
+        and saved.joined is not None
+        and saved.person in view.trusted
+        and saved.circle is None
     )

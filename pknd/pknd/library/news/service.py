@@ -26,6 +26,7 @@ from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.news.gatherer import Gatherer, Watcher
+from pknd.library.news.members import member_changes
 from pknd.library.news.new_trusters import new_friends, new_trusters
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
@@ -81,7 +82,7 @@ class NewsFeed:
                 if not news.left:
                     await something.wait(gather=_GATHER_SECONDS)
                 news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
-                if news.lines or news.trusting or news.joined:
+                if news.lines or news.trusting or news.joined or news.members:
                     after = news.upto if news.lines else after
                     people_after = _latest(news, people_after)
                     yield news
@@ -213,7 +214,8 @@ class NewsFeed:
                 return News(tuple(lines), len(found), told.left, told.upto, looked)
             since = max(looked or 0, people_after)
             trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
-            return News(tuple(lines), len(found), told.left, told.upto, looked, trusting, joined)
+            members = member_changes(db, view, after=since)
+            return News(tuple(lines), len(found), told.left, told.upto, looked, trusting, joined, members)
 
         return await self._env.store.read(work)
 
@@ -221,6 +223,7 @@ class NewsFeed:
 def _latest(news: News, before: int) -> int:
     """Return the time of the latest news of people."""
     times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
+    times += [one.time for one in news.members]
     return max(times, default=before)
 
 

@@ -27,6 +27,9 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
 from pknd.network.channel.tls import certificate_key, client_context
 
+RESET = "connection reset by peer"
+CLOSED = "it closed the connection during the handshake"
+SLOW = "the handshake took too long"
 NONCE_BYTES = 32
 
 
@@ -159,10 +162,10 @@ class DialClient:
                 check(peer)
         except SocketEnded as error:
             await refuse(frames, error)
-            raise ConnectionError("it closed the connection during the handshake") from error
+            raise ConnectionError(CLOSED) from error
         except TimeoutError as error:
             await refuse(frames, error)
-            raise TimeoutError("the handshake took too long") from error
+            raise TimeoutError(SLOW) from error
         except BaseException as error:
             await refuse(frames, error)
             raise
@@ -256,6 +259,8 @@ def _os_reason(error: OSError) -> str:
         return "the program there does not support TLS 1.3"
     if isinstance(error, socket.gaierror):
         return "unknown host name"
+    if isinstance(error, ConnectionResetError | BrokenPipeError):
+        return RESET
     return os.strerror(error.errno).lower() if error.errno else "not reachable"
 
 

@@ -36,7 +36,7 @@ _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Between the first pings: both sides have most to do just after they met, and are slow to answer then."""
 _RTT_SAMPLES = 4
 """The least of so many round trips is what the way takes; the others waited for a busy machine."""
-_REQUESTS = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Introduce, m.Meet, m.Relay, m.Come)
+_REQUESTS = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
 VIOLATIONS = frozenset(
     {
         CloseCode.BAD_MESSAGE,

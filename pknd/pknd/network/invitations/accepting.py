@@ -14,8 +14,10 @@ from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Fl
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, Attempt, Joining
+from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
+from pknd.network.invitations.reaching import CROWDED
 from pknd.network.peers.service import join_address
+from pknd.social.people.circles import shown_circle
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
@@ -31,6 +33,8 @@ MOST_JOINS = 32
 """Invitations that are tried or ended. Each is dialled again and again."""
 FIRST_ROUND_SECONDS = 15.0
 """The user waits for the first try for so long."""
+CROWD_SECONDS = 40.0
+"""And so much longer for an inviter who is there, and busy with other guests."""
 _FLAWS = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
@@ -74,6 +78,11 @@ class Joins:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(FIRST_ROUND_SECONDS):
                 await attempt.round_over.wait()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(CROWD_SECONDS):
+                while not attempt.is_over and _is_in_a_crowd(attempt):
+                    attempt.round_over.clear()
+                    await attempt.round_over.wait()
         shape = await self._shape(attempt.saved, attempt)
         if attempt.is_over:
             # The user gets to know it now. What happens later is news.
@@ -133,6 +142,10 @@ class Joins:
     def _petname(self, given: str | None, content: Invitation) -> str | None:
         """Check the petname now, since there may be nobody to ask later."""
         petname, view = checked_petname(given), self._people.view
+        if petname is not None and content.kind is Kind.CIRCLE:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "this link is for a circle, not a person", "leave out the name"
+            )
         for author, opinion in view.opinions.items():
             taken = petname is not None and opinion.petname == petname and opinion.trust != Trust.NONE
             if taken and not content.is_by(author):
@@ -147,6 +160,8 @@ class Joins:
         content, inviter = saved.content, None if attempt is None else attempt.inviter
         ended = saved.ended if attempt is None else attempt.ended
         state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
+        view = self._people.view
+        circle = None if attempt is None else view.circles.get(attempt.circle or "")
         return shapes.Joining(
             number=saved.number,
             kind=content.kind.name.lower(),
@@ -157,7 +172,12 @@ class Joins:
             problems=() if attempt is None else attempt.problems,
             petname=saved.petname,
             ended=ended,
-            person=None if inviter is None else await self._people.person(did_key(inviter)),
+            person=None
+            if inviter is None or content.kind is Kind.CIRCLE
+            else await self._people.person(did_key(inviter)),
+            circle=None
+            if circle is None
+            else await self._env.store.read(lambda db: shown_circle(db, view, circle)),
         )
 
 
@@ -169,5 +189,12 @@ def checked_invitation(text: str) -> Invitation:
         raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
 
 
+def _is_in_a_crowd(attempt: Attempt) -> bool:
+    is_asking = attempt.trying and attempt.saved.proved
+    return is_asking or any(one.problem in CROWDED for one in attempt.problems)
+
+
 def _unusable(reason: str) -> DomainError:
-    return DomainError(ErrorCode.CONFLICT, reason, "ask for a new one")
+    return DomainError(
+        ErrorCode.CONFLICT, reason, "ask the inviter to make room" if reason == FULL else "ask for a new one"
+    )

@@ -1,4 +1,4 @@
-"""The inviter's side: guests prove the secret of an invitation and are admitted, once."""
+"""The inviter's side: guests prove the secret of an invitation and are admitted."""
 
 from __future__ import annotations
 
@@ -12,12 +12,15 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.invitations.links import link_key, proves_link
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
+from pknd.network.invitations.leaving import answer_member
+from pknd.network.invitations.links import answer_guest
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
@@ -70,16 +73,18 @@ class Host:
         self._turn = asyncio.Lock()
         """Two requests at once would both count as the first use of an invitation."""
 
-    async def answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+    async def answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         """Decide on a guest. A connection that ends meanwhile does not interrupt it.
 
         A fault here, such as a full disk, is no refusal: the guest comes again.
         """
         return await asyncio.shield(self._tasks.begin(self._answer(peer, message)))
 
-    async def _answer(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
+    async def _answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
             async with self._turn:
+                if isinstance(message, m.Seat):
+                    return await answer_member(self._env, self._people, peer.author, message)
                 return await self._decide(peer, message)
         except DomainError as error:
             log.event("invitation.failed", LogLevel.WARNING, error=error.line())
@@ -88,7 +93,9 @@ class Host:
         return m.Joined(m.JoinState.NOT_NOW)
 
     async def _decide(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
-        saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message.proof))
+        saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message))
+        if saved is not None and saved.circle is not None:
+            return await answer_guest(self._env, self._people, saved, peer, message.name)
         state = _state(saved, peer.author, self._env.now())
         if saved is None or state is not m.JoinState.ADMITTED:
             log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])
@@ -142,11 +149,15 @@ async def trust_by_invitation(people: People, author: AuthorId, petname: str | N
         await people.trust(did_key(author), petname=None, along=along)
 
 
-def _proved(db: sqlite3.Connection, transcript: bytes, proof: bytes) -> SavedInvitation | None:
+def _proved(db: sqlite3.Connection, transcript: bytes, message: m.Join) -> SavedInvitation | None:
     """Find the invitation whose secret the guest has proved."""
     for saved in saved_invitations(db, own=True):
         content = saved.content
-        if compare_digest(proof_of(content.kind, content.secret, transcript), proof):
+        if content.kind is Kind.CIRCLE:
+            public = link_key(content.secret).public
+            if public == message.proof and proves_link(public, transcript, message.data):
+                return saved
+        elif compare_digest(proof_of(content.kind, content.secret, transcript), message.proof):
             return saved
     return None
 

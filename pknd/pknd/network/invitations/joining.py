@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import sqlite3
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -12,6 +13,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import MINUTE_MS, REMEMBERED_MS, Invitation, Kind
+from pkn_protocol.invitations.links import link_proof
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
@@ -23,7 +25,14 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.invitations.admission import Spend, trust_by_invitation
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.invitations.reaching import InviterNotReached, connected_inviters, dial_inviter, is_at
+from pknd.network.invitations.links import enter_circle
+from pknd.network.invitations.reaching import (
+    ENDED_EARLY,
+    InviterNotReached,
+    connected_inviters,
+    dial_inviter,
+    is_at,
+)
 from pknd.network.peers.service import join_address
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
@@ -42,11 +51,14 @@ MOST_PAUSE_SECONDS = 300.0
 CLOCKS_DIFFER_MS = 10 * MINUTE_MS
 """The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
 EXPIRED = "this invitation has expired"
+FULL = "the circle of this link is full"
 _TOO_OLD = "the pkn there is too old for invitations: update it"
 _REASONS: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED,
     m.JoinState.USED: "somebody else has used this invitation",
+    m.JoinState.SUSPENDED: "this link no longer works: a member was removed since, or a backup restored",
+    m.JoinState.FULL: FULL,
 }
 
 
@@ -103,6 +115,7 @@ class Attempt:
     problems: tuple[Unreached, ...] = ()
     ended: str | None = None
     inviter: AuthorId | None = None
+    circle: str | None = None
     round_over: asyncio.Event = field(default_factory=asyncio.Event)
 
     def hurry(self, now: float) -> None:
@@ -214,9 +227,18 @@ class Joining:
         if now > content.expires + (REMEMBERED_MS if saved.proved else CLOCKS_DIFFER_MS):
             await self._end(attempt, EXPIRED)
             return
-        link, reply = await self._answer(attempt)
+        try:
+            link, reply = await self._answer(attempt)
+        except InviterNotReached:
+            if content.kind is Kind.CIRCLE and await self._ask_other_hosts(attempt):
+                return
+            raise
         if reply.state is not m.JoinState.ADMITTED:
             await self._end(attempt, _REASONS[reply.state])
+            return
+        if content.kind is Kind.CIRCLE:
+            if not await self._enter(attempt, link, reply):
+                await self._end(attempt, "the inviter did not add you to the circle that this link names")
             return
         inviter = link.peer.author
 
@@ -227,6 +249,22 @@ class Joining:
         await self._acceptances[content.kind].accept(found, joined)
         attempt.problems, attempt.inviter = (), inviter
         log.event("invitation.accepted", number=saved.number, device=link.peer.device.hex()[:16])
+
+    async def _ask_other_hosts(self, attempt: Attempt) -> bool:
+        """Ask other people at the addresses of a link. Their records can admit us; a refusal ends nothing."""
+        for link in list(self._network.links.values()):
+            if is_at(link, attempt.content) and not attempt.content.is_by(link.peer.author):
+                with contextlib.suppress(InviterNotReached):
+                    if await self._enter(attempt, link, await self._ask(attempt, link)):
+                        await self._reached(link)
+                        return True
+        return False
+
+    async def _enter(self, attempt: Attempt, link: Link, reply: m.Joined) -> bool:
+        attempt.circle = await enter_circle(self._env, self._people, attempt.saved, link, reply.data)
+        if attempt.circle is not None:
+            attempt.problems, attempt.inviter = (), link.peer.author
+        return attempt.circle is not None
 
     async def _answer(self, attempt: Attempt) -> tuple[Link, m.Joined]:
         """Ask the inviter's connected machines, and then the one that made the invitation."""
@@ -248,16 +286,19 @@ class Joining:
         content, number, view = attempt.content, attempt.saved.number, self._people.view
         if self.attempts.get(number) is not attempt:
             raise _GivenUp
-        data = await self._acceptances[content.kind].data(link.peer)
+        if content.kind is Kind.CIRCLE:
+            proof, data = link_proof(content.secret, link.peer.transcript)
+        else:
+            proof = proof_of(content.kind, content.secret, link.peer.transcript)
+            data = await self._acceptances[content.kind].data(link.peer)
         # From now on the inviter may have admitted us, even if no answer comes.
         await self._env.store.write(lambda db: note_proved(db, number))
         attempt.saved = replace(attempt.saved, proved=True)
-        proof = proof_of(content.kind, content.secret, link.peer.transcript)
         request = m.Join(proof, view.names.get(view.me, ""), data)
         try:
             reply = await link.request(request, timeout_s=ANSWER_SECONDS)
         except (LinkClosed, TimeoutError):
-            problem = "the connection ended too early"
+            problem = ENDED_EARLY
         else:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply

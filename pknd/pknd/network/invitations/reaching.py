@@ -9,6 +9,7 @@ from functools import partial
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import Address, Invitation
+from pknd.network.channel.dial import CLOSED, RESET, SLOW
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.peers.service import join_address
@@ -17,7 +18,13 @@ DIAL_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
+ENDED_EARLY = "the connection ended too early"
+_BUSY = "pknd there is busy with other connections"
+CROWDED = (ENDED_EARLY, _BUSY)
+"""Problems that many guests at once cause, and that pass within seconds."""
 _WORDS = {
+    RESET: ENDED_EARLY,
+    CLOSED: ENDED_EARLY,
     "connection refused": "connection refused: pknd does not run there, or uses another port",
     "no answer": "no answer: the machine is off, or a firewall blocks the port",
 }
@@ -85,8 +92,10 @@ async def _dial(
     except ChannelError as error:
         own = error.code is CloseCode.SELF
         problem = "this machine itself answers: you may be on another network" if own else error.reason
-    except TimeoutError:
-        problem = _WORDS["no answer"]
+        if error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW):
+            problem = _BUSY
+    except TimeoutError as error:
+        problem = _BUSY if str(error) == SLOW else _WORDS["no answer"]
     except OSError as error:
         problem = _WORDS.get(str(error), str(error))
     else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable
+from dataclasses import replace
 
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
@@ -19,6 +20,7 @@ from pkn_protocol.invitations.invitation import (
     fitting_introducers,
     hash_key,
 )
+from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
@@ -27,12 +29,15 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.people.petnames import checked_petname
+from pknd.social.trust.audiences import audience_label, find_own_circle
+from pknd.social.trust.seats import is_suspended, link_basis
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
     find_invitation,
     forget_old_invitations,
+    note_circle,
     remove_invitation,
     save_invitation,
     saved_invitations,
@@ -74,24 +79,31 @@ class InvitationDesk:
             )
         petname = checked_petname(request.petname)
         given = tuple(Address(*parse_address(address)) for address in request.addresses)
+        circle = None
+        if request.circle is not None:
+            kind, circle = Kind.CIRCLE, find_own_circle(self._people.view, request.circle).id
+            if petname is not None:
+                raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         async with self._mapper.inviting():
-            return await self._make(kind, minutes, petname, given)
+            return await self._make(kind, minutes, petname, given, circle)
 
     async def _make(
-        self, kind: Kind, minutes: int, petname: str | None, given: tuple[Address, ...]
+        self, kind: Kind, minutes: int, petname: str | None, given: tuple[Address, ...], circle: str | None
     ) -> shapes.Invitation:
-        now = self._env.now()
+        now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
+        pin = b"" if circle is None else pin_of(secret, circle)
         # The local network comes first. Its further addresses give way to those for the internet.
         own = self._addresses()
-        first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()))
-        introducers = fitting_introducers(self._introducers.available(), first)
+        first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()), pin=pin)
+        introducers = fitting_introducers(self._introducers.available(), first, pin)
         content = Invitation(
             kind,
             hash_key(self._env.keys.author),
-            self._env.random_bytes(SECRET_BYTES),
+            secret,
             (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
-            fitting_addresses((*first, *own), introducers),
+            fitting_addresses((*first, *own), introducers, pin),
             introducers,
+            pin,
         )
         if missing := [address for address in given if address not in content.addresses]:
             raise DomainError(
@@ -108,7 +120,11 @@ class InvitationDesk:
                     f"you already have {MOST_SAVED} invitations, the maximum",
                     Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
                 )
-            return save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
+            saved = save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
+            if circle is not None:
+                saved = replace(saved, circle=circle, basis=link_basis(db, self._env.keys.author, circle))
+                note_circle(db, saved.number, circle, saved.basis)
+            return saved
 
         made = await self._change(work)
         await self._env.store.pause.allow(f"invitation {made.number}")
@@ -117,7 +133,7 @@ class InvitationDesk:
     async def invitations(self) -> shapes.Invitations:
         """List the invitations, used and expired ones for a month."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=True))
-        return shapes.Invitations(tuple(map(self._shape, saved)))
+        return shapes.Invitations(tuple([await self._shape(one) for one in saved]))
 
     async def remove(self, number: int) -> shapes.Invitation:
         """Remove an invitation, so that it admits nobody any more.
@@ -144,14 +160,19 @@ class InvitationDesk:
         if saved.content.introducers:
             await self._introducers.invitations_changed()
         await self._mapper.need_changed()
-        return self._shape(saved)
+        return await self._shape(saved)
 
-    def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
+    async def _shape(self, saved: SavedInvitation) -> shapes.Invitation:
         content, guest = saved.content, saved.person
         state = shapes.InvitationState.OPEN
         if guest is not None:
             state = shapes.InvitationState.USED
         elif content.expires <= self._env.now():
+            state = shapes.InvitationState.EXPIRED
+        suspended = state is shapes.InvitationState.OPEN and await self._env.store.read(
+            lambda db: is_suspended(db, self._env.keys.author, saved)
+        )
+        if suspended:
             state = shapes.InvitationState.EXPIRED
         return shapes.Invitation(
             number=saved.number,
@@ -168,4 +189,6 @@ class InvitationDesk:
             used=saved.joined,
             introducers=tuple(join_address(one.host, one.port) for one in content.introducers),
             open_port=self._mapper.notice if state is shapes.InvitationState.OPEN else None,
+            circle=saved.circle and audience_label(self._people.view, saved.circle),
+            suspended=suspended,
         )

@@ -20,6 +20,8 @@ from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
 
 _LEAST_WAIT_SECONDS = 0.02
 _MOST_WAIT_SECONDS = 60.0
+GUEST_SECONDS = 20.0
+"""A stranger who is one too many stays so long, since they may have an invitation."""
 
 
 class Connections(Protocol):
@@ -63,6 +65,7 @@ class Dialer:
         self._plan = DialPlan(me, chance=chance)
         self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=chance, limits=limits)
         self._too_many: dict[DeviceId, None] = {}
+        self._guests: dict[DeviceId, float] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
         self._wake = Wakeup()
 
@@ -108,16 +111,24 @@ class Dialer:
 
     def met(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
+        is_full = len(self._neighbours.neighbours) >= self._neighbours.limits.most
+        self._place(device, may_be_guest=is_full)
+
+    def _place(self, device: DeviceId, *, may_be_guest: bool) -> None:
         gone = self._neighbours.connected(self._describe(device))
         if isinstance(gone, bytes):
             self._neighbours.disconnected(gone)
-            self._too_many[DeviceId(gone)] = None
+            if may_be_guest and not self._describe(DeviceId(gone)).near:
+                self._guests[DeviceId(gone)] = self._clock() + GUEST_SECONDS
+            else:
+                self._too_many[DeviceId(gone)] = None
             self._wake.set()
 
     def lost(self, device: DeviceId, *, refused: bool = False) -> None:
         """Note the end of a connection. The next dial is soon, or later if one side refused the other."""
         self._neighbours.disconnected(device)
         self._too_many.pop(device, None)
+        self._guests.pop(device, None)
         self._plan.lost(device, self._clock(), refused=refused)
         self._wake.set()
 
@@ -145,8 +156,11 @@ class Dialer:
                 for name in self._plan.unknown_due(now):
                     if (device := self._recognise(name, self._blinded.get(name, b""))) is not None:
                         self._plan.recognised(name, device, now)
-                for device in list(self._too_many):
-                    del self._too_many[device]
+                for device in [one for one, until in self._guests.items() if until <= now]:
+                    del self._guests[device]
+                    self._place(device, may_be_guest=False)
+                while self._too_many:
+                    device, _ = self._too_many.popitem()
                     await self._connections.drop(device, "too many neighbours")
                 for dial in self._plan.begin(now, self._connections.is_connected, self._choose):
                     tasks.create_task(self._dial(dial))
@@ -166,6 +180,7 @@ class Dialer:
     async def _wait(self, now: float) -> None:
         due = self._plan.next_due(self._connections.is_connected)
         wait = _MOST_WAIT_SECONDS if due is None else due - now
+        wait = min([wait, *(until - now for until in self._guests.values())])
         await self._wake.wait(min(max(wait, _LEAST_WAIT_SECONDS), _MOST_WAIT_SECONDS))
 
     async def _dial(self, dial: Dial) -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from unicodedata import normalize
 
+from pkn_protocol.channel.messages import JoinState, Seat
 from pkn_protocol.control.circles import Circle, CircleMember, CircleRequest, Circles
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
@@ -15,27 +18,40 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import (
     CIRCLE_NAME_BYTES,
+    MEMBER_NAME_BYTES,
     MOST_MEMBERS,
     NamedCircle,
     is_circle_name,
+    member_name,
     named_circle,
     named_circles,
 )
 from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
 from pknd.social.people.references import find_person
 from pknd.social.people.service import People
-from pknd.social.trust.audiences import RESERVED, circle_label, circles_called, find_circle
+from pknd.social.trust.audiences import circle_label, circles_called, find_circle, find_own_circle
+from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
+from pknd.social.trust.seats import is_suspended
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import choose_circle, items_in, rosters
+from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
+
+_ROSTER_SECONDS = 5.0
+"""The user waits so long for the roster of an owner who has let them come back."""
 
 
 class NamedCircles:
     """The circles that the user made, or was added to."""
 
     def __init__(self, env: Environment, people: People) -> None:
+        self.tell_owner: Callable[[AuthorId, Seat], Awaitable[JoinState]]
+        """Set by the network."""
+        self._refreshed = Wakeup()
+        people.refreshed.add(self._refreshed.set)
         self._env = env
         self._people = people
 
@@ -46,14 +62,14 @@ class NamedCircles:
         def work(db: sqlite3.Connection) -> Circles:
             known = [*view.circles.values(), *(one for one in view.offered.values() if one.owner != view.me)]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
-            return Circles(tuple(_shown(db, view, one) for one in known))
+            return Circles(tuple(shown_circle(db, view, one) for one in known))
 
         return await self._env.store.read(work)
 
     async def circle(self, ref: str) -> Circle:
         view = self._people.view
         found = _any_circle(view, ref)
-        return await self._env.store.read(lambda db: _shown(db, view, found))
+        return await self._env.store.read(lambda db: shown_circle(db, view, found))
 
     async def new(self, name: str, request: CircleRequest) -> Circle:
         """Make a circle of these people and the user."""
@@ -82,6 +98,13 @@ class NamedCircles:
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
         """Add people to an own circle. They read what comes from now on, and with `past` what is there."""
+        if request.name is not None and len(request.people) != 1:
+            raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
+        name = None if request.name is None else _checked_member_name(request.name)
+        if name is not None and not request.past and await self._is_member(ref, request.people[0]):
+            return await self._change_members(
+                ref, request.people, lambda circle, _: circle.last.members, begin=False, name=name
+            )
 
         def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
             for person in people:
@@ -92,7 +115,7 @@ class NamedCircles:
             first = circle.last.start if request.past else next_number(circle)
             return {**circle.last.members, **dict.fromkeys(people, first)}
 
-        found = await self._change_members(ref, request.people, members, begin=not request.past)
+        found = await self._change_members(ref, request.people, members, begin=not request.past, name=name)
         said = (
             "they can read what is in the circle already"
             if request.past
@@ -105,16 +128,40 @@ class NamedCircles:
 
         def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
             for person in people:
-                if person not in circle.members:
+                if person not in circle.members.union(circle.leavers):
                     raise self._conflict(f"{self._called(person)} is not in {circle.name}")
             return {one: first for one, first in circle.last.members.items() if one not in people}
 
+        view = self._people.view
+        audience = find_own_circle(view, ref).id
+        warnings = await self._env.store.read(
+            lambda db: list(self._after_removal(db, audience, _found(db, view, request.people)))
+        )
         found = await self._change_members(ref, request.people, members, begin=True)
-        return _with_warning(found, "they get nothing new, and keep what they have")
+        return replace(found, warnings=tuple(warnings))
+
+    def _after_removal(
+        self, db: sqlite3.Connection, audience: str, people: Sequence[AuthorId]
+    ) -> Iterator[str]:
+        """Tell the consequences of a removal that is about to happen."""
+        view = self._people.view
+        yield "they get nothing new, and keep what they have"
+        for name in sorted(map(self._called, view.trusted.intersection(people))):
+            yield f"you still trust {name}, who goes on reading what you publish to trusted people"
+        links = [one for one in saved_invitations(db, own=True) if one.circle == audience]
+        if any(one.content.expires > self._env.now() and not is_suspended(db, view.me, one) for one in links):
+            yield "the circle's links no longer work, since they may have one; make a new link for newcomers"
+
+    async def _is_member(self, ref: str, person: str) -> bool:
+        view = self._people.view
+        return (
+            await self._env.store.read(lambda db: find_person(db, view, person))
+            in find_circle(view, ref).members
+        )
 
     async def delete(self, ref: str) -> Circle:
         """Remove everybody from an own circle, and the circle from the list."""
-        circle = self._own(ref)
+        circle = find_own_circle(self._people.view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
             choose_circle(db, circle.id, is_in=False)
@@ -131,23 +178,45 @@ class NamedCircles:
             raise DomainError(
                 ErrorCode.CONFLICT, f"{circle.name} is your own circle", "delete it, or remove people from it"
             )
-        return await self._choose(circle, is_in=False)
+        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=False))
+        # The new view ends the connections to the members.
+        await self.tell_owner(circle.owner, Seat(circle.id))
+        await self._people.circles_changed(())
+        return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
         """Be in a circle again, or in one of somebody whom the user does not trust."""
         view = self._people.view
         known = view.offered if circles_called(view.offered, view, ref) else view.circles
-        return await self._choose(find_circle(view, ref, known), is_in=True)
+        circle = find_circle(view, ref, known)
+        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=True))
+        await self._people.circles_changed(())
+        joined = await self._present(circle)
+        if circle.owner == view.me:
+            return joined
+        # Also if the roster here lists the user: the one that does not may be on its way.
+        state, owner = (
+            await self.tell_owner(circle.owner, Seat(circle.id, back=True)),
+            view.name(circle.owner)[0],
+        )
+        if joined.joined or state is JoinState.ADMITTED:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_ROSTER_SECONDS):
+                    while circle.id not in self._people.view.circles:
+                        await self._refreshed.wait()
+            return await self._present(circle)
+        if state is JoinState.NOT_NOW:
+            return _with_warning(joined, f"you are back as soon as this machine reaches {owner}")
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"you cannot come back to {circle.name} by yourself",
+            f"ask {owner} to add you",
+        )
 
-    async def _choose(self, circle: NamedCircle, *, is_in: bool) -> Circle:
-        def work(db: sqlite3.Connection) -> list[Record]:
-            choose_circle(db, circle.id, is_in=is_in)
-            return []
-
-        await self._change(work)
+    async def _present(self, circle: NamedCircle) -> Circle:
         view = self._people.view
         known = view.circles.get(circle.id) or view.offered.get(circle.id) or circle
-        return await self._env.store.read(lambda db: _shown(db, view, known))
+        return await self._env.store.read(lambda db: shown_circle(db, view, known))
 
     async def _change_members(
         self,
@@ -156,15 +225,18 @@ class NamedCircles:
         members: Callable[[NamedCircle, Sequence[AuthorId]], Mapping[AuthorId, int]],
         *,
         begin: bool,
+        name: str | None = None,
     ) -> Circle:
-        view, circle = self._people.view, self._own(ref)
+        view, circle = self._people.view, find_own_circle(self._people.view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
             people = _found(db, view, refs)
             if not people:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
             present = named_circles(rosters(db))[circle.id]
-            return write_roster(db, self._env, circle.name, members(present, people), begin=begin)
+            after, names = members(present, people), None if name is None else {people[0]: name}
+            barred = set(people) - after.keys()
+            return write_roster(db, self._env, circle.name, after, begin=begin, names=names, barred=barred)
 
         await self._change(work)
         return await self.circle(ref)
@@ -173,17 +245,6 @@ class NamedCircles:
         grants = await self._env.store.write(work)
         await self._people.circles_changed(grants)
         await self._people.release_keys(grants)
-
-    def _own(self, ref: str) -> NamedCircle:
-        view = self._people.view
-        circle = find_circle(view, ref)
-        if circle.owner != view.me:
-            raise DomainError(
-                ErrorCode.NOT_YOURS,
-                f"only {view.name(circle.owner)[0]}, who made {circle.name}, can change who is in it",
-                "make a circle of your own",
-            )
-        return circle
 
     def _called(self, person: AuthorId) -> str:
         return self._people.view.name(person)[0]
@@ -203,6 +264,17 @@ def _checked_name(typed: str) -> str:
         )
     if name.casefold() in RESERVED or name.startswith(("did:", "z6Mk")):
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means something else", "choose another name")
+    return name
+
+
+def _checked_member_name(typed: str) -> str:
+    name = normalize("NFC", " ".join(typed.split()))
+    if not name or name != member_name(name) or name.casefold() in RESERVED:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"{typed[:80]!r} cannot be a name in a circle",
+            f"choose a name without a slash, of at most {MEMBER_NAME_BYTES} bytes",
+        )
     return name
 
 
@@ -248,7 +320,9 @@ def _any_circle(view: PeopleView, ref: str) -> NamedCircle:
         return find_circle(view, ref, view.offered)
 
 
-def _shown(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Circle:
+def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Circle:
+    """Describe a circle for the control API."""
+
     def member(person: AuthorId, *, past: bool = True) -> CircleMember:
         name, claimed = view.name(person)
         return CircleMember(did_key(person), name, claimed, past)
@@ -261,6 +335,7 @@ def _shown(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Cir
         joined=circle.id in view.circles,
         members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
         items=items_in(db, circle.epochs),
+        leavers=tuple(map(member, sorted(circle.leavers))),
     )
 
 

@@ -1,4 +1,4 @@
-"""What a user typed for a person: a petname, a key, or the beginning of one."""
+"""What a user typed for a person: a petname, a name in a circle, a key, or the beginning of one."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pknd.base.errors import DomainError
+from pknd.social.trust.audiences import find_member
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.people import holder_of_petname, known_authors
 
@@ -51,6 +52,8 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
                 "type more of it",
                 tuple(_candidate(view, everybody[key]) for key in found[:10]),
             )
+    if (member := find_member(view, text)) is not None:
+        return member
     claimed = [author for author, name in view.names.items() if name.casefold() == text.casefold()]
     if claimed:
         raise DomainError(

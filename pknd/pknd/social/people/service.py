@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
@@ -14,6 +15,7 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
+from pknd.base.listeners import Listeners
 from pknd.social.people.earlier_items import tell_newest, trust_ended
 from pknd.social.people.petnames import checked_petname, free_names, take_free_names
 from pknd.social.people.readable_items import readable
@@ -31,6 +33,7 @@ from pknd.social.trust.renewal import renew_circles, renewals_due
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import scope_of
 from pknd.storage.store.records.lookup import items_by_author
@@ -38,6 +41,7 @@ from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
+from pknd.storage.store.social.circle_members import Change, note_changes, unnoted_changes
 from pknd.storage.store.social.circles import epoch_of, epochs_of
 from pknd.storage.store.social.peers import peers
 from pknd.storage.store.social.people import (
@@ -61,6 +65,8 @@ class People:
         self._publisher: RecordWriter | None = None
         self._changed: Callable[[], Awaitable[None]] | None = None
         self._online: Callable[[], frozenset[AuthorId]] = frozenset
+        self.refreshed = Listeners[[]]()
+        """Told of each new view, also one that the records of a peer have caused."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def wire(
@@ -92,9 +98,22 @@ class People:
         self.view = view
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
+        await self._note_members()
+        await self.refreshed.tell()
         if view.near != before:
             # Whose versions of others' pages count has changed with it.
             await self._env.store.write(lambda db: set_near(db, view.near))
+
+    async def _note_members(self) -> None:
+        """Note for the news who has joined or left a circle."""
+
+        def changes(db: sqlite3.Connection) -> list[Change]:
+            return unnoted_changes(db, self.view.me, self.view.circles.values(), self._env.now())
+
+        if await self._env.store.read(changes):
+            # Without room they are noted by a later refresh.
+            with suppress(DiskFull):
+                await self._env.store.write(lambda db: note_changes(db, changes(db)))
 
     async def people(self, *, counted: bool = True) -> PeopleShape:
         view, online = self.view, self._online()

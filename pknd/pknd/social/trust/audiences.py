@@ -11,13 +11,11 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import NamedCircle, name_in
 from pknd.base.errors import DomainError
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.member_names import ME, RESERVED
 from pknd.social.trust.view import PeopleView
 
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
-_ME = ("me", "self", "you")
-RESERVED = frozenset({*AUDIENCES, *_ME, "sealed", "everybody"})
-"""Words that never stand for a circle or a person, whatever others call theirs or themselves."""
 _LEAST_CHARS = 8
 _OWNER_CHARS = 14
 _USE = "use trusted, public, private, a circle or a person"
@@ -89,8 +87,8 @@ def _is_audience(name: str) -> bool:
     return name in AUDIENCES or name_in(name) is not None or only_member(name) is not None
 
 
-def find_audience(view: PeopleView, typed: str) -> str:
-    """Find the audience that a user named.
+def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
+    """Find the audience that a user named. `members`: the names that people have in circles count too.
 
     Raises:
         DomainError: there is no such circle or person, or there are several.
@@ -98,7 +96,7 @@ def find_audience(view: PeopleView, typed: str) -> str:
     text = " ".join(typed.split())
     if text in AUDIENCES or text in view.circles:
         return text
-    if text.lower() in _ME:
+    if text.lower() in ME:
         return PRIVATE
     circles = circles_called(view.circles, view, text)
     person = _person(view, text)
@@ -114,6 +112,8 @@ def find_audience(view: PeopleView, typed: str) -> str:
         )
     if circles:
         return circles[0].id
+    if person is None and members and not circles_called(view.offered, view, text):
+        person = find_member(view, text)
     if person is None:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
@@ -121,6 +121,31 @@ def find_audience(view: PeopleView, typed: str) -> str:
             "join that circle first" if circles_called(view.offered, view, text) else _USE,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
+
+
+def find_member(view: PeopleView, typed: str) -> AuthorId | None:
+    """Find a person by their name in a circle. Raises DomainError if several have it."""
+    found = view.member_names.called(typed)
+    if len(found) > 1:
+        raise DomainError(
+            ErrorCode.AMBIGUOUS,
+            f"{len(found)} people in your circles are called {typed!r}",
+            "type the person's key",
+            tuple(Candidate(did_key(one), view.name(one)[0]) for one in found),
+        )
+    return found[0] if found else None
+
+
+def find_own_circle(view: PeopleView, typed: str) -> NamedCircle:
+    """Find a circle whose members the user may change. Raises DomainError."""
+    circle = find_circle(view, typed)
+    if circle.owner != view.me:
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            f"only {view.name(circle.owner)[0]}, who made {circle.name}, can change who is in it",
+            "make a circle of your own",
+        )
+    return circle
 
 
 def circles_called(known: Mapping[str, NamedCircle], view: PeopleView, typed: str) -> list[NamedCircle]:

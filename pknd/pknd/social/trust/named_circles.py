@@ -6,18 +6,20 @@ All changes of members go through `write_roster`.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.limits import EARLIER_KEYS
 from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.model import Device, Grant, Record
 from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.rosters import (
     ROSTER_FIELD,
     NamedCircle,
+    member_name,
     named_circle,
     named_circles,
     open_roster,
@@ -29,10 +31,12 @@ from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
-from pknd.storage.store.social.people import device_block, opinions
+from pknd.storage.store.social.people import claimed_names, device_block, opinions
 
 MOST_CIRCLES = 256
 """Named circles known here, beyond which only trusted people can add the user to more."""
+_FIELD_BYTES = 64
+"""For the keys and lengths of the fields `names` and `quit`, and for rounding."""
 
 
 def write_roster(
@@ -43,23 +47,28 @@ def write_roster(
     *,
     begin: bool,
     start: int = 0,
+    names: Mapping[AuthorId, str] | None = None,
+    quits: bool = False,
+    barred: Collection[AuthorId] = (),
 ) -> list[Record]:
     """Say who is in an own circle from now on, each with the first epoch that they may read; return the
     grants.
 
     `begin` an epoch whenever somebody leaves, or joins without the past. No member ever gets the epochs
-    before `start`.
+    before `start`. People keep their names unless `names` has others; a new one gets the name that they
+    claim. `quits`: the member who goes has asked for it. `barred` are leavers who may no longer come back.
     """
     me = env.keys.author
     circle = named_circle(me, name)
     before = named_circles(rosters(db)).get(circle)
     held = epochs_of(db, me, circle)
+    time = max(env.now(), 0 if before is None else before.last.time + 1)
+    called = {**claimed_names(db), **({} if before is None else before.names), **(names or {})}
+    called = {one: member_name(called.get(one, "")) for one in (me, *members)}
     if before is None:
-        membership = Membership().changed((), members, env.now())
+        membership = Membership().changed((), members, time)
     else:
-        membership = before.last.membership.changed(
-            before.members, members, max(env.now(), before.last.time + 1)
-        )
+        membership = before.last.membership.changed(before.members.union(barred), members, time)
         begin |= before.is_forked
         start = max(start, before.last.start)
     farewell = [] if before is None else _farewell(db, env, before, members, membership)
@@ -71,15 +80,26 @@ def write_roster(
     number = numbers.get(epoch.tag, next_number(before))
     read_by_all = max([start, *members.values()])
     nonce = env.random_bytes(NONCE_BYTES)
+    # A full grant has no room for both. Members get the older keys one by one, too.
+    room = EARLIER_KEYS - (len("/".join(called.values()).encode()) + _FIELD_BYTES) // KEY_BYTES
     return farewell + sign_grants(
         db,
         env,
         epoch,
         members,
-        earlier=[one.key for one in held[1:] if numbers.get(one.key.tag, -1) >= read_by_all],
+        earlier=[one.key for one in held[1:] if numbers.get(one.key.tag, -1) >= read_by_all][:room],
         extra={
             ROSTER_FIELD: seal_roster(
-                name, number, members, owner=me, epoch=epoch, nonce=nonce, membership=membership, start=start
+                name,
+                number,
+                members,
+                owner=me,
+                epoch=epoch,
+                nonce=nonce,
+                membership=membership,
+                start=start,
+                names=called,
+                quit_at=time if quits else 0,
             )
         },
         # The last roster counts, also if the clock was set back.
@@ -144,9 +164,9 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
     """Take a person out of all own circles; return the grants."""
     grants: list[Record] = []
     for circle in named_circles(rosters(db)).values():
-        if circle.owner == env.keys.author and person in circle.members:
+        if circle.owner == env.keys.author and person in circle.members.union(circle.leavers):
             staying = {one: first for one, first in circle.last.members.items() if one != person}
-            grants += write_roster(db, env, circle.name, staying, begin=True)
+            grants += write_roster(db, env, circle.name, staying, begin=True, barred=[person])
     return grants
 
 

@@ -16,6 +16,7 @@ from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import value_class
 from pknd.social.trust.circles import TRUSTED
+from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.acquaintances import acquaintances
@@ -48,6 +49,7 @@ class PeopleView:
     """The circles that the user is in by an act of their own."""
     chosen: Mapping[AuthorId, str] = field(default_factory=dict)
     """The petnames that the user typed."""
+    member_names: MemberNames = field(default_factory=MemberNames)
     former: frozenset[AuthorId] = frozenset()
     """Acquaintances who are not trusted, blocked or in a circle with the user. Their work stays."""
 
@@ -66,6 +68,8 @@ class PeopleView:
         petname = self.petname(author)
         if petname is not None:
             return petname, False
+        if author != self.me and author in self.member_names.shown:
+            return self.member_names.shown[author], False
         claimed = self.names.get(author)
         if claimed is None:
             return did_key(author)[8:20], False
@@ -150,6 +154,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
         chosen=chosen_petnames(db),
+        member_names=member_names(mine.values(), [one.petname for one in held.values() if one.petname]),
         former=frozenset(acquaintances(db, me)).difference(
             trusted, blocked, *(one.people for one in mine.values())
         ),
@@ -167,4 +172,7 @@ def _circles(
         if me in circle.people:
             is_in = choices.get(name, circle.owner in trusted or circle.owner == me)
             (mine if is_in else offered)[name] = circle
+        elif choices.get(name) is False:
+            # The owner has taken the user off the roster at their wish, and may let them come back.
+            offered[name] = circle
     return mine, offered

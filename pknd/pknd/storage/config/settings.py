@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.limits import NAME_BYTES
+from pkn_protocol.records.rosters import is_circle_name, name_in
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -150,6 +151,10 @@ def _one_of(*known: str) -> Callable[[str], str]:
     return parse
 
 
+def _audience(text: str) -> str:
+    return text if is_circle_name(name_in(text) or "") else _one_of(*AUDIENCES)(text)
+
+
 def _folder(text: str) -> str:
     path = Path(text).expanduser()
     if not path.is_absolute() or not text.isprintable():
@@ -255,9 +260,9 @@ SETTINGS: dict[str, SettingRule] = {
         open_ended=True,
     ),
     "default_audience": SettingRule(
-        _one_of(*AUDIENCES),
+        _audience,
         "trusted",
-        "one of " + ", ".join(AUDIENCES),
+        "one of " + ", ".join(AUDIENCES) + ", or a circle while pknd runs",
         'default_audience = "public"',
         "Audience of an item for which you name none.",
     ),

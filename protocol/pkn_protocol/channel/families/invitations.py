@@ -7,7 +7,7 @@ from pkn_protocol.channel.families.table import KIB, Row, Stage, Table
 from pkn_protocol.invitations.proof import PROOF_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields
-from pkn_protocol.records.limits import NAME_BYTES
+from pkn_protocol.records.limits import AUDIENCE_BYTES, NAME_BYTES
 
 _MOST_DATA_BYTES = 200 * KIB
 
@@ -35,6 +35,16 @@ INVITATIONS: Table = (
                 f.optional_bytes("data", 1, _MOST_DATA_BYTES) or b"",
             ),
             lambda x: {"proof": x.proof, **_further(x)},
+        ),
+    ),
+    (
+        "seat",
+        Row(
+            m.Seat,
+            KIB,
+            Stage.OPEN,
+            lambda f: m.Seat(f.text("circle", AUDIENCE_BYTES), bool(f.integer("back", 0, 1))),
+            lambda x: {"circle": x.circle, "back": int(x.back)},
         ),
     ),
     (

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.records.ids import did_key
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, published
@@ -48,3 +52,26 @@ async def test_taking_back_names_former_readers(anna: Inside, browser: Browser) 
     _, page = await browser.send(f"/items/{item}/retract", sure="yes")
     assert "Bruno</a> keeps it until" in page
     assert "Chiara</a> keeps it, because" in page
+
+
+async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    async with Inside("Bruno", tmp_path).running() as b:
+        await browser.send("/circles/new", name="aero")
+        await published(anna, "# Handbook", "aero")
+        _, page = await browser.send("/invitations", circle="aero", lasts="month")
+        await b.network.joins.join(JoinRequest(page))
+        assert "joined the circle <bdi>aero" in (await browser.get("/"))[1]
+        _, page = await browser.send("/circles/add", name="aero", person="Bruno", called="Bruno B")
+        assert "Bruno B <small>reads everything" in page
+        assert "no longer works" in (await browser.send("/circles/remove", name="aero", person="Bruno B"))[1]
+
+        await b.social.circles.new("sales", CircleRequest())
+        link = await b.network.invitations.invite(InviteRequest(circle="sales"))
+        assert "by default" in (await browser.send("/connect", address=link.invitation))[1]
+        await browser.send("/circles/default", name="sales")
+        assert 'value="sales" checked' in (await browser.get("/write"))[1]
+        assert 'value="sales" selected' in (await browser.get("/machine"))[1]
+        await browser.send("/circles/leave", name="sales")
+        assert "you are no longer in it" in (await browser.get("/"))[1]

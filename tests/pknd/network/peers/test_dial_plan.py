@@ -32,7 +32,7 @@ from pknd.network.peers.dial_plan import (
     Address,
     DialPlan,
 )
-from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.dialer import GUEST_SECONDS, Dialer
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
 
 _MOST_TURNS = 10_000
@@ -351,13 +351,17 @@ async def test_when_a_neighbour_is_lost_another_takes_its_place() -> None:
     assert len(connections.connected) == 6
 
 
-async def test_of_too_many_that_dialled_us_one_is_dropped_and_not_dialled_back() -> None:
+async def test_of_too_many_that_dialled_us_one_has_time_to_join_and_is_dropped() -> None:
     peers = many(20)
     connections = Scripted({})
-    dialling = dialer(connections, list(peers), ViewLimits(full=4, target=4, most=8))
+    now, limits = 0.0, ViewLimits(full=4, target=4, most=8)
+    dialling = Dialer(ME, connections, clock=lambda: now, chance=lambda: 0.0, known=list, limits=limits)
     for device in list(peers)[:9]:
         connections.connected.add(device)
         dialling.met(device)
+    await settled(dialling, connections)
+    assert len(connections.connected) == 9
+    now = GUEST_SECONDS
     await run_until(lambda: len(connections.connected) == 8, dialling)
     assert not connections.dialled
 

@@ -25,6 +25,7 @@ from pknd.storage.store.migrations.m19_large_homes import large_homes
 from pknd.storage.store.migrations.m21_handles import handles
 from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
+from pknd.storage.store.migrations.m24_circle_links import circle_links
 from pknd.storage.store.rows import parts, select_in
 
 SCHEMA_VERSION = 23
@@ -310,3 +311,4 @@ MIGRATIONS(name="0020_term_vectors")(term_vectors)
 MIGRATIONS(name="0021_handles")(handles)
 MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
+MIGRATIONS(name="0024_circle_links")(circle_links)

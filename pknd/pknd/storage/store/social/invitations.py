@@ -20,6 +20,7 @@ class SavedInvitation:
 
     `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined`.
     `ended` says why a received invitation is not tried any more. `proved`: its secret was sent.
+    A link has its `circle` once that is known. An own one works while its `basis` holds.
     """
 
     number: int
@@ -32,6 +33,8 @@ class SavedInvitation:
     joined: int | None = None
     ended: str | None = None
     proved: bool = False
+    circle: str | None = None
+    basis: bytes | None = None
 
     @property
     def content(self) -> Invitation:
@@ -39,7 +42,7 @@ class SavedInvitation:
         return read_invitation(self.text)
 
 
-_COLUMNS = "number, text, own, made, petname, person, name, joined, ended, proved"
+_COLUMNS = "number, text, own, made, petname, person, name, joined, ended, proved, circle, basis"
 
 
 def saved_invitations(db: sqlite3.Connection, *, own: bool) -> list[SavedInvitation]:
@@ -82,6 +85,11 @@ def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
     return [_saved(row) for row in db.execute(query, (after, _MOST_TOLD))]
 
 
+def note_circle(db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None) -> None:
+    """Note the circle of a link."""
+    db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
+
+
 def note_proved(db: sqlite3.Connection, number: int) -> None:
     """Note that the inviter is about to get the secret, and may have admitted us from now on."""
     db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
@@ -106,7 +114,7 @@ def forget_old_invitations(db: sqlite3.Connection, *, own: bool, before: int) ->
 
 
 def _saved(row: tuple[Any, ...]) -> SavedInvitation:
-    number, text, own, made, petname, person, name, joined, ended, proved = row
+    number, text, own, made, petname, person, name, joined, ended, proved, circle, basis = row
     return SavedInvitation(
         number,
         text,
@@ -118,4 +126,6 @@ def _saved(row: tuple[Any, ...]) -> SavedInvitation:
         joined,
         ended,
         bool(proved),
+        circle,
+        basis,
     )

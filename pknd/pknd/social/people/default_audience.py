@@ -1,0 +1,52 @@
+"""Settings as users type and see them, with a circle's name in `default_audience`.
+
+The file has the circle's `audience`, so that another circle of that name never takes its place.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pkn_protocol.control.status import Alert, Setting, Settings
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import value_class
+from pknd.social.trust.audiences import AUDIENCES, audience_label, circles_called, find_circle
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+
+_KEY = "default_audience"
+
+
+@value_class
+class UserSettings:
+    """The settings for the faces."""
+
+    file: ConfigFile
+    people: CurrentView
+
+    async def settings(self) -> Settings:
+        return Settings(tuple(map(self._shown, (await self.file.settings()).settings)))
+
+    async def setting(self, key: str) -> Setting:
+        return self._shown(await self.file.setting(key))
+
+    async def set(self, key: str, value: str) -> Setting:
+        view = self.people.view
+        if key == _KEY and value not in AUDIENCES and circles_called(view.circles, view, value):
+            value = find_circle(view, value).id
+        return self._shown(await self.file.set(key, value))
+
+    async def unset(self, key: str) -> Setting:
+        return await self.file.unset(key)
+
+    async def alerts(self) -> list[Alert]:
+        audience = self.file.config.default_audience
+        if (name := name_in(audience)) is None or audience in self.people.view.circles:
+            return []
+        text = f"your default audience is the circle {name}, and you are no longer in it"
+        return [Alert("default-audience", text, f"change the setting {_KEY}")]
+
+    def _shown(self, setting: Setting) -> Setting:
+        if setting.key != _KEY:
+            return setting
+        return replace(setting, value=audience_label(self.people.view, setting.value))

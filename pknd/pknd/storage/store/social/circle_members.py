@@ -1,0 +1,46 @@
+"""The times at which this machine learnt that people joined or left a circle."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.rosters import NamedCircle
+
+
+class Change(NamedTuple):
+    """`time` is in ms since 1970, and 0 for a change that is no news."""
+
+    circle: str
+    person: AuthorId
+    present: bool
+    time: int
+
+
+def unnoted_changes(
+    db: sqlite3.Connection, me: AuthorId, circles: Collection[NamedCircle], now: int
+) -> list[Change]:
+    """Compare the circles that the user is in with the members that were noted last."""
+    noted: dict[str, set[AuthorId]] = {}
+    for audience, person in db.execute("SELECT circle, person FROM circle_member WHERE present"):
+        noted.setdefault(audience, set()).add(person)
+    changes = []
+    for circle in circles:
+        before = noted.pop(circle.id, set())
+        time = now if me in before else 0
+        changes += [Change(circle.id, one, one in circle.people, time) for one in before ^ circle.people]
+    return changes + [Change(audience, me, False, now) for audience, people in noted.items() if me in people]
+
+
+def note_changes(db: sqlite3.Connection, changes: Iterable[Change]) -> None:
+    db.executemany("INSERT OR REPLACE INTO circle_member VALUES (?, ?, ?, ?)", changes)
+
+
+def changes_after(db: sqlite3.Connection, after: int) -> list[Change]:
+    """List the last change of each person after a time (ms), the oldest first."""
+    rows = db.execute(
+        "SELECT circle, person, present, time FROM circle_member WHERE time > ? ORDER BY time", (after,)
+    )
+    return [Change(circle, person, bool(present), time) for circle, person, present, time in rows]

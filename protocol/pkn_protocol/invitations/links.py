@@ -1,0 +1,58 @@
+"""Links: invitations into a named circle (SPEC, Invitations, Links).
+
+The guest signs with a key from the secret. So a host needs only the public key, and cannot use the link.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from hashlib import blake2b
+
+from pkn_protocol.invitations.invitation import PIN_BYTES, Invitation
+from pkn_protocol.records.cbor import decode, encode
+from pkn_protocol.records.fields import BadField, Fields, checked_list
+from pkn_protocol.records.limits import AUDIENCE_BYTES
+from pkn_protocol.records.signing import SEED_BYTES, Ed25519Key, verify
+
+_CONTEXT = b"pkn link proof 1"
+_MOST_BLOCKS = 1024
+
+
+def link_key(secret: bytes) -> Ed25519Key:
+    """Derive the key pair of a link."""
+    seed = blake2b(key=secret, digest_size=SEED_BYTES, person=b"pkn link key   1").digest()
+    return Ed25519Key.from_seed(seed)
+
+
+def pin_of(secret: bytes, circle: str) -> bytes:
+    """Name a circle in a link, by its `audience`. Two links of one circle have different pins."""
+    return blake2b(circle.encode(), key=secret, digest_size=PIN_BYTES, person=b"pkn link pin   1").digest()
+
+
+def link_proof(secret: bytes, transcript: bytes) -> tuple[bytes, bytes]:
+    """Return the link's public key, and its signature for the connection with this transcript."""
+    key = link_key(secret)
+    return key.public, key.sign(_CONTEXT + transcript)
+
+
+def proves_link(public: bytes, transcript: bytes, signature: bytes) -> bool:
+    """Check a guest's signature."""
+    return verify(public, _CONTEXT + transcript, signature)
+
+
+def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
+    """Write the `data` for an admitted guest: the circle, and the records that make them a member."""
+    return encode({"circle": circle, "records": list(blocks)})
+
+
+def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
+    """Read what `write_welcome` wrote. Raises BadEncoding, or BadField, also for another circle."""
+    fields = Fields(decode(data, most_bytes=len(data)))
+    circle = fields.text("circle", AUDIENCE_BYTES)
+    if pin_of(link.secret, circle) != link.pin:
+        raise BadField("circle: not that of the link")
+    listed = checked_list(fields.take("records"), "records", 0, _MOST_BLOCKS)
+    blocks = [one for one in listed if isinstance(one, bytes)]
+    if len(blocks) != len(listed):
+        raise BadField("records: not all are bytes")
+    return circle, blocks

@@ -1,0 +1,163 @@
+"""A team joins a circle with one link; its people have names, and leave."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, Joining, JoinRequest, JoinState
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.invitations.text import read_invitation, write_invitation
+from pknd.base.errors import DomainError
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import befriend, key, meet, opinions, until_read, write
+from tests.support.titles import titles
+
+Team = tuple[Inside, Inside, Inside, str]
+
+
+async def link_of(owner: Inside) -> str:
+    return (await owner.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+
+
+async def join(guest: Inside, link: str) -> Joining:
+    return await guest.daemon.network.joins.join(JoinRequest(link))
+
+
+async def members(person: Inside) -> list[str]:
+    return [one.name for one in (await person.daemon.social.circles.circle("aero")).members]
+
+
+async def news(person: Inside) -> list[tuple[str, bool, bool]]:
+    told = await person.daemon.library.news.news(limit=9, bundled=True)
+    return [(one.name, one.present, one.trusted) for one in told.members]
+
+
+@pytest.fixture
+async def team(tmp_path: Path) -> AsyncIterator[Team]:
+    """Anna's circle, which Bruno has joined and Chiara has not."""
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with anna.running() as a, bruno.running(), chiara.running():
+        await a.social.circles.new("aero", CircleRequest())
+        await write(anna, "Handbook", "aero")
+        await write(anna, "Diary", "trusted")
+        link = await link_of(anna)
+        await join(bruno, link)
+        yield anna, bruno, chiara, link
+
+
+async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
+    anna, bruno, chiara, link = team
+    for _ in range(2):
+        joined = await join(chiara, f"Welcome: {link}.")
+        assert joined.circle is not None
+        assert (joined.circle.name, joined.circle.owner.name, joined.person) == ("aero", "Anna", None)
+    assert (await chiara.daemon.social.settings.set("default_audience", "aero")).value == "aero"
+    await chiara.daemon.social.circles.new("aero", CircleRequest())
+    await write(chiara, "Wings")
+    for one in (anna, bruno, chiara):
+        await until_read(one, "Handbook", "Wings")
+        assert not opinions(one)
+    assert "Diary" not in titles(bruno) | titles(chiara)
+    await until_so("the news", lambda: news(bruno), [("Chiara", True, False)])
+    for name in ("chiara", "aero/Chiara"):
+        assert (await bruno.daemon.social.people.person(name)).id == key(chiara)
+    publish = bruno.daemon.library.items.publish
+    assert (await publish(PublishRequest(text="Lunch?", audience="Chiara"))).audience == "Chiara"
+    assert (await publish(PublishRequest(text="---\naudience: Chiara\n---\nOld"))).audience == "private"
+
+
+async def test_equal_names_need_the_key_and_a_petname_comes_first(team: Team) -> None:
+    anna, bruno, chiara, link = team
+    await join(chiara, link)
+    await anna.daemon.social.circles.add("aero", CircleRequest(("Chiara",), name="Bruno"))
+    with pytest.raises(DomainError, match="2 people"):
+        await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    await anna.daemon.social.people.trust(key(bruno), petname="Bruno")
+    assert (await anna.daemon.social.people.person("Bruno")).id == key(bruno)
+
+
+@pytest.mark.parametrize("word", ["expired", "has removed", "missing", "member was removed", "restored"])
+async def test_a_link_that_is_over_changes_nothing(team: Team, word: str) -> None:
+    anna, _, chiara, link = team
+    if word == "expired":
+        anna.offset = 365 * 24 * 3_600_000
+    elif word == "has removed":
+        await anna.daemon.network.invitations.remove(1)
+    elif word == "missing":
+        link = link[:-9]
+    elif word == "restored":
+        await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now())
+        await anna.env.store.pause.end()
+    else:
+        await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    with pytest.raises(DomainError, match=word):
+        await join(chiara, link)
+    assert "Chiara" not in await members(anna)
+    assert not (await chiara.daemon.social.circles.circles()).circles
+    assert not (await chiara.daemon.network.joins.joins()).joins
+    anna.offset = 0
+    assert (await join(chiara, await link_of(anna))).state is JoinState.JOINED
+
+
+async def test_a_host_who_did_not_make_the_link_admits_by_records_and_cannot_refuse(team: Team) -> None:
+    _, bruno, chiara, link = team
+    content = replace(read_invitation(link), key_hash=bytes(16))
+    elsewhere = replace(
+        content, addresses=(replace(content.addresses[0], port=bruno.daemon.network.channel.port),)
+    )
+    waiting = await join(chiara, write_invitation(elsewhere))
+    assert waiting.state is JoinState.TRYING
+    assert "another person" in waiting.problems[0].problem
+    assert (await join(chiara, write_invitation(content))).state is JoinState.JOINED
+
+
+async def test_a_leaver_leaves_the_list_and_can_come_back_until_removed(team: Team) -> None:
+    anna, bruno, chiara, link = team
+    await join(chiara, link)
+    await befriend(bruno, chiara)
+    await bruno.daemon.social.circles.leave("aero")
+    await until_so("the list", lambda: members(anna), ["Chiara"])
+    await until_so("the news", lambda: news(chiara), [("Bruno", False, True)])
+    await write(anna, "Meanwhile", "aero")
+    await bruno.daemon.social.circles.join("aero")
+    await until_read(bruno, "Meanwhile")
+    await bruno.daemon.social.circles.leave("aero")
+    await until_so("the list", lambda: members(anna), ["Chiara"])
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    with pytest.raises(DomainError, match="no longer works"):
+        await join(bruno, link)
+    await until(
+        "the last roster",
+        lambda: (
+            not any(
+                bruno.env.keys.author in one.people
+                for one in bruno.daemon.social.people.view.offered.values()
+            )
+        ),
+    )
+    await meet(bruno, anna)
+    with pytest.raises(DomainError, match="cannot come back"):
+        await bruno.daemon.social.circles.join("aero")
+
+
+@pytest.mark.long
+async def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: Path) -> None:
+    anna, *others = (Inside(f"Person {number}", tmp_path) for number in range(73))
+    async with AsyncExitStack() as stack:
+        for one in (anna, *others):
+            await stack.enter_async_context(one.running())
+        for friend in others[:32]:
+            await befriend(friend, anna)
+        await anna.daemon.social.circles.new("aero", CircleRequest())
+        link = await link_of(anna)
+        joined = await asyncio.gather(*(join(guest, link) for guest in others[32:]))
+        assert [one.problems for one in joined if one.state is not JoinState.JOINED] == []
+        assert len(await members(anna)) == 40
+        await until("32 connections", lambda: len(anna.daemon.network.channel.links) <= 32)
