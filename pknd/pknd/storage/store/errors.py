@@ -14,7 +14,7 @@ _NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 # Writes cut short by the volume, a quota or a limit on the size of files.
 _FULL_CODES = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
 _DAMAGED = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
-# Parts of a file that the disk cannot read any more, though others may still be written.
+# Unreadable sectors. The rest of the file may still be writable.
 _BAD_SECTORS = frozenset({sqlite3.SQLITE_IOERR_READ, sqlite3.SQLITE_IOERR_CORRUPTFS})
 _UNREADABLE = frozenset(
     {sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_IOERR}
@@ -22,7 +22,7 @@ _UNREADABLE = frozenset(
 
 
 class StoreDamaged(DomainError):
-    """The database cannot be read as a whole. Nothing is written into it any more."""
+    """Part of the database is unreadable. All writes are refused."""
 
     def __init__(self, path: Path, problem: str) -> None:
         super().__init__(
@@ -34,7 +34,7 @@ class StoreDamaged(DomainError):
         self.problem = problem
 
     def again(self) -> StoreDamaged:
-        """The same error for another caller: raised twice, one exception would mix up two tracebacks."""
+        """Copy the error for another caller, since raising one exception twice mixes tracebacks."""
         return StoreDamaged(self.path, self.problem)
 
 
@@ -50,7 +50,7 @@ class OtherDatabase(DomainError):
 
 
 class SqliteTooOld(DomainError):
-    """Python was built with an SQLite that lacks statements in use here."""
+    """Python's SQLite lacks statements that the store needs."""
 
     def __init__(self, version: str) -> None:
         super().__init__(
@@ -72,7 +72,7 @@ class BackupFailed(DomainError):
 
 
 class StoreTooNew(DomainError):
-    """A later program has written this home."""
+    """A newer pkn wrote this home."""
 
     def __init__(self, path: Path) -> None:
         super().__init__(
@@ -83,7 +83,7 @@ class StoreTooNew(DomainError):
 
 
 class StoreUnreadable(DomainError):
-    """The system does not let the database be opened, read or written; it may be whole."""
+    """The system denies access to the database, which may be intact."""
 
     def __init__(self, path: Path, problem: str) -> None:
         super().__init__(
@@ -94,7 +94,7 @@ class StoreUnreadable(DomainError):
 
 
 class HomeInUse(DomainError):
-    """Another daemon serves this home, or a repair is going on."""
+    """Another daemon or a repair uses this home."""
 
     def __init__(self, home: Path, pid: str) -> None:
         super().__init__(
@@ -106,7 +106,7 @@ class HomeInUse(DomainError):
 
 
 class DiskFull(DomainError):
-    """The volume has no room; nothing of the refused write was kept."""
+    """The volume is full. The write was rolled back."""
 
     def __init__(self, path: Path) -> None:
         super().__init__(
@@ -117,7 +117,7 @@ class DiskFull(DomainError):
 
 
 class NothingStays(DomainError):
-    """What was stored of a content cannot be read back, however often it comes."""
+    """A content cannot be read back, however often it is stored."""
 
     def __init__(self, path: Path) -> None:
         super().__init__(

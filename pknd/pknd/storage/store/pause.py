@@ -1,7 +1,7 @@
-"""The pause of automatic sharing after an earlier state of the database came back.
+"""The pause of automatic sharing after a rollback of the database.
 
-Such a state still has folders, invitations and trust that the user has given up since. The mark lies in the
-database itself, so no crash separates the two.
+An earlier state may have folders, invitations and trust that the user has since given up. The mark is in the
+database itself, so a crash cannot separate the two.
 """
 
 from __future__ import annotations
@@ -60,11 +60,11 @@ class Pause:
         return self.rollback is not None and not self.rollback.reviewed
 
     def holds(self, what: str = "") -> bool:
-        """Tell whether something has to wait; `what` as in `allow`."""
+        """Tell whether an action must wait. `what` is as in `allow`."""
         return self.rollback is not None and self.is_on and what not in self.rollback.allowed
 
     async def wait(self, what: str = "") -> None:
-        """Return as soon as something need not wait."""
+        """Wait until an action is allowed."""
         while self.holds(what):
             await self._changed.wait()
 

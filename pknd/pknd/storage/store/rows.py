@@ -1,7 +1,7 @@
-"""Many rows in few statements.
+"""Batched statements for many rows.
 
-Between the rows of `executemany` Python lets other threads run; with a busy one, each row can wait for it.
-One statement of many rows waits once, and SQLite does the same work in less time.
+`executemany` releases the GIL between rows, so each row may wait for a busy thread. A multi-row statement
+waits once, and is faster in SQLite too.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 MOST_VARIABLES = 8_000
-"""In one statement; SQLite itself allows 32,766, and compiles a statement of these in a millisecond."""
+"""Variables per statement. SQLite allows 32,766, and compiles this many in a millisecond."""
 _ROWS_A_STATEMENT = (256, 32, 4, 1)
-"""Each number of rows is another statement, which is compiled and then cached with its last values."""
+"""Few batch sizes, since each is compiled separately and cached with its last values."""
 
 
 def insert_rows(
@@ -33,14 +33,14 @@ def insert_rows(
 
 
 def insert_found(db: sqlite3.Connection, into: str, select: str, rows: Sequence[Sequence[object]]) -> None:
-    """Insert what a query makes of rows, which it has as `found (column1, column2, …)`."""
+    """Insert the result of a query that sees `rows` as `found (column1, column2, …)`."""
     select_found(db, f"{into} {select}", rows)
 
 
 def select_found(
     db: sqlite3.Connection, select: str, rows: Sequence[Sequence[object]], *parameters: object
 ) -> list[Any]:
-    """Run a query over rows, which it has as `found (column1, column2, …)`, a part of them at a time."""
+    """Run a query that sees `rows` as `found (column1, column2, …)`, in batches."""
     selected = []
     for part in _in_few_sizes(rows):
         one = f"({','.join('?' * len(part[0]))})"
@@ -54,7 +54,7 @@ def select_found(
 def select_in(
     db: sqlite3.Connection, statement: str, values: Sequence[object]
 ) -> Iterator[tuple[object, ...]]:
-    """The rows of a statement that ends in `IN`, for all values."""
+    """Run a statement that ends in `IN` for all values."""
     for part in parts(values, MOST_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(part))})", part)
 
@@ -68,6 +68,6 @@ def _in_few_sizes(rows: Sequence[T]) -> Iterator[Sequence[T]]:
 
 
 def parts(values: Sequence[T], size: int) -> Iterator[Sequence[T]]:
-    """Slices of at most `size`."""
+    """Yield slices of at most `size`."""
     for start in range(0, len(values), size):
         yield values[start : start + size]

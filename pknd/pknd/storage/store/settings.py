@@ -1,4 +1,4 @@
-"""What the daemon remembers about itself: single values by name (never shown in `pkn config`)."""
+"""The daemon's internal key-value state, separate from `pkn config`."""
 
 from __future__ import annotations
 
@@ -19,6 +19,6 @@ def remove_setting(db: sqlite3.Connection, key: str) -> None:
 
 
 def settings_below(db: sqlite3.Connection, prefix: str) -> list[tuple[str, bytes]]:
-    """List the settings whose keys are a prefix and hexadecimal digits, by these digits."""
+    """List (suffix, value) of settings whose keys are the prefix plus hexadecimal digits."""
     rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (prefix, prefix + "g"))
     return [(key.removeprefix(prefix), bytes(value)) for key, value in rows]

@@ -1,8 +1,7 @@
-"""The store of one home: one writer with group commit, a few readers, nothing on the event loop.
+"""The store of one home, with a group-commit writer and a few readers, all off the event loop.
 
-`write(work)` runs `work(connection)` in a savepoint of a transaction that it may share with other writes; it
-returns when that transaction is committed and synced. So a thousand concurrent writes cost some ten fsyncs,
-and none is acknowledged before it is on disk.
+`write(work)` runs `work(connection)` in a savepoint of a shared transaction, and returns once that is synced.
+So a thousand concurrent writes cost about ten fsyncs, and none is acknowledged before it is on disk.
 """
 
 from __future__ import annotations
@@ -44,17 +43,17 @@ Work = Callable[[sqlite3.Connection], T]
 
 BLOCKS_NAME = "blocks"
 TIDY_SECONDS = 0.02
-"""Between two steps of tidying the index while nothing else is to be written."""
+"""Pause between steps of tidying the index while the writer is idle."""
 AT_ONCE_BYTES = 64 * 1024 * 1024
-"""A command that retracts waits until the traces are gone from a database of up to this size."""
+"""Up to this database size, a retracting command waits for erasure."""
 ERASE_SECONDS = 20.0
-"""And no longer than this."""
+"""Longest wait for erasure."""
 _MANY_CHANGES = 2000
-"""Changed rows, of some 200 items."""
+"""The rows that about 200 items change."""
 
 
 class Store:
-    """Opened with `open`; closed with `close`, which finishes what was accepted."""
+    """A home's database and block files. Use `open` and `close`."""
 
     def __init__(self, home: Path, connection: sqlite3.Connection, checked_bytes: int) -> None:
         self.home = home
@@ -95,12 +94,10 @@ class Store:
 
     @classmethod
     def open(cls, home: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> Store:
-        """Open or create the store of a home; blocking, for use before the loop has work.
+        """Open or create a home's store. This blocks, so call it before the loop has work.
 
-        A database of up to `checked_bytes` is read whole before, a larger one afterwards (`look_through`).
-
-        Raises:
-            StoreDamaged, StoreTooNew, StoreUnreadable, DiskFull.
+        A database up to `checked_bytes` is checked now, and a larger one by `look_through`. Raises
+        StoreDamaged, StoreTooNew, StoreUnreadable or DiskFull.
         """
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
         connection = open_database(home / DATABASE_NAME, checked_bytes=checked_bytes)
@@ -114,58 +111,57 @@ class Store:
 
     @property
     def commits(self) -> int:
-        """Transactions that were committed since the store was opened."""
+        """Number of commits since the store was opened."""
         return self._writer.commits
 
     async def write(self, work: Work[T], *, large: bool = False) -> T:
-        """Run `work` in the writer's thread; returns its result once it is on disk.
+        """Run `work` in the writer's thread, and return its result once it is on disk.
 
-        Work that was handed over is done even if its caller is cancelled. `large` work gets a transaction of
-        its own: in a savepoint each statement takes longer the more pages were changed before it.
+        Queued work runs even if its caller is cancelled. `large` work gets its own transaction, since a
+        savepoint slows down with each changed page.
 
-        Raises:
-            DiskFull: nothing was kept, and the store goes on once there is room. StoreDamaged. Whatever
-                `work` raises: its own changes were undone, others' not.
+        Raises StoreDamaged, or DiskFull, which keeps nothing and passes once there is room. An error from
+        `work` undoes only its own changes.
         """
         return await self._writer.write(work, large=large)
 
     async def read(self, work: Work[T]) -> T:
-        """Run `work` over one snapshot in a reader's thread, on a connection that cannot write."""
+        """Run `work` on one read-only snapshot in a reader's thread."""
         if self._closed:
             raise RuntimeError("the store is closed")
         return await self._readers.read(work)
 
     def read_now(self, work: Work[T]) -> T:
-        """As `read`, in the calling thread: for steps of a longer work that runs off the event loop."""
+        """Like `read`, but in the calling thread, which must be off the event loop."""
         return self._readers.read_now(work)
 
     def look_through(self) -> None:
-        """Begin to look for damage in a database that was too large to be read before the start."""
+        """Start checking a database that was too large to check on opening."""
         if self._pages.size > self._checked_bytes:
             self._looked = self._maintenance.look_through()
 
     async def looked(self) -> None:
-        """Wait until the first part of that is done, a second or two after the start."""
+        """Wait for the first second or two of `look_through`."""
         if self._looked is not None:
             await asyncio.wrap_future(self._looked)
 
     @property
     def is_damaged(self) -> bool:
-        """Whether damage was found in this run: nothing is written any more."""
+        """Whether this run found damage, which stops all writes."""
         return self._soundness.damage is not None
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """What the user has to know, whatever they ask for: a sentence each with what to do."""
+        """Problems that the user must always see, each with its next step."""
         damage = self._soundness.damage
         found = (None if damage is None else damage.line(), self._eraser.problem)
         return tuple(problem for problem in found if problem is not None)
 
     async def erase_traces(self) -> bool:
-        """After a retraction: see to it that no file of the home holds what was deleted.
+        """Erase retracted data from all files of the home, and tell whether that finished.
 
-        Left alone it happens within a second of quiet. False where it is not finished yet: a large database
-        takes a while, and one that somebody else reads waits for them.
+        Without this call, erasure starts within a second of quiet. A large database or another reader delays
+        it.
         """
         deadline = time.monotonic() + ERASE_SECONDS
         while time.monotonic() < deadline:
@@ -178,16 +174,18 @@ class Store:
         return False
 
     async def back_up(self) -> Path:
-        """Write a backup now, beside work that goes on.
+        """Write a backup while other work continues.
 
-        Raises:
-            DiskFull, StoreDamaged, BackupFailed: there is no new backup; the earlier ones are kept.
+        Raises DiskFull, StoreDamaged or BackupFailed, and then keeps the earlier backups.
         """
         return await asyncio.wrap_future(self._maintenance.back_up())
 
     async def maintain(self, *, now: int) -> None:
-        """What is to be done now and then (the daemon calls this every few minutes; `now` in ms): a backup
-        a day, and what erasure could not do. A failure is logged; the next call tries again."""
+        """Make the daily backup and retry erasure.
+
+        The daemon calls this every few minutes, with `now` in ms. Failures are logged and retried by the next
+        call.
+        """
 
         def tidy(_: sqlite3.Connection) -> None:
             self._eraser.remove_stray_files()
@@ -223,7 +221,7 @@ class Store:
         return IDLE_SECONDS
 
     def _when_idle(self) -> float | None:
-        """Erase what is noted, then tidy the index, little by little: a write may come at any time."""
+        """Erase, then tidy the index, in small steps so that writes need not wait."""
         if self._soundness.damage is not None:
             return None
         try:
@@ -237,7 +235,7 @@ class Store:
             self._back_up_growth()
             self._release_memory()
         except (sqlite3.Error, OSError) as error:
-            # Nothing was lost: the postings are found where they are, and the next write calls again.
+            # The postings stay searchable, and the next write triggers a retry.
             told = self._soundness.translated(error)
             log.event("store.tidying_failed", LogLevel.WARNING, error=str(told))
         return None
@@ -251,9 +249,9 @@ class Store:
             release_free_memory()
 
     def _back_up_growth(self) -> None:
-        """A backup when the first items are in, and after an import: not only the next day."""
+        """Back up after the first items and after an import, without waiting a day."""
         if self._daily is not None and (not self._daily.done() or self._daily.exception() is not None):
-            # After a failure `maintain` tries again, and not each write.
+            # After a failure only `maintain` retries.
             return
         has_items = self._connection.execute("SELECT 1 FROM document LIMIT 1").fetchone() is not None
         if has_items and backup_is_due(self.home, now=int(time.time() * 1000), size=self._pages.size):
