@@ -1,4 +1,4 @@
-"""Opening the database: looked at before it is touched, then its settings and its schema (SPEC, On disk)."""
+"""Checking, configuring and migrating the database on opening (SPEC, On disk)."""
 
 from __future__ import annotations
 
@@ -25,31 +25,27 @@ DATABASE_NAME = "pkn.db"
 OLDEST_SQLITE = (3, 35, 0)
 """The first with RETURNING."""
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
-"""Up to here the file's structure is checked at every start (some 0.2 s); a larger one after a crash, and
-otherwise little by little after the start."""
+"""Files up to this size are checked at every start (about 0.2 s). Larger ones are checked at the start after
+a crash, and otherwise in the background."""
 _CACHED_STATEMENTS = 128
 """The default of sqlite3."""
-# The writer's pages of one group commit; beyond that SQLite spills into the log early, which is harmless.
+# Room for one group commit. Beyond it SQLite harmlessly spills into the log.
 _WRITER_CACHE_KIB = 16 * 1024
 _LOG_PAGES = 4000
-"""The log is folded in when it has so many pages, some 16 MiB: a page that many writes changed is then copied
-and synced once."""
+"""Checkpoint threshold, about 16 MiB. A page that many writes changed is then copied and synced once."""
 
-# For a parameter of these types the sqlite3 module looks for an adapter. Where there is none it raises and
-# drops an AttributeError, which costs more than SQLite's work on the value.
+# sqlite3 looks for an adapter for these types. A miss raises and discards an AttributeError, which costs more
+# than SQLite's work on the value.
 sqlite3.register_adapter(bytes, bytes.__bytes__)
 sqlite3.register_adapter(bool, int)
 sqlite3.register_adapter(type(None), lambda _: None)
 
 
 def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> sqlite3.Connection:
-    """The writer's connection; the file is created and migrated where need be.
+    """Return the writer's connection, creating or migrating the file as needed.
 
-    A file that is damaged, or that a newer program wrote, is refused without changing a byte of it. Before a
-    migration a backup is made.
-
-    Raises:
-        StoreDamaged, StoreTooNew, StoreUnreadable, DiskFull, SqliteTooOld.
+    A damaged or newer file is refused unchanged. A backup precedes each migration. Raises StoreDamaged,
+    StoreTooNew, StoreUnreadable, DiskFull or SqliteTooOld.
     """
     if sqlite3.sqlite_version_info < OLDEST_SQLITE:
         raise SqliteTooOld(sqlite3.sqlite_version)
@@ -79,24 +75,23 @@ def empty_caches(connection: sqlite3.Connection) -> None:
 
 
 def log_of(path: Path) -> Path:
-    """SQLite's log beside a database."""
+    """Return the path of the write-ahead log."""
     return path.with_name(path.name + "-wal")
 
 
 def uri_of(path: Path) -> str:
-    """The address of a database for a connection that changes nothing.
+    """Return a URI that opens a database without changing any file.
 
-    Closing a connection that may write would fold the log into the file. Where there is no log, nobody has
-    the file open, and not even an empty log is made.
+    Closing a writable connection would checkpoint the log. A file without a log is not in use, and
+    `immutable` avoids creating one.
     """
     return f"file:{quote(bytes(path))}?mode=ro" + ("" if log_of(path).exists() else "&immutable=1")
 
 
 def problem_in(path: Path) -> str | None:
-    """What is wrong with a database, by reading all of it, beside a daemon that may run; None if nothing is.
+    """Check a whole database, even while a daemon runs. Return its problem, if any.
 
-    Raises:
-        StoreTooNew, OtherDatabase, StoreUnreadable.
+    Raises StoreTooNew, OtherDatabase or StoreUnreadable.
     """
     try:
         with _looking(path) as connection:
@@ -109,24 +104,20 @@ def problem_in(path: Path) -> str | None:
 
 
 def owner_of(path: Path) -> bytes | None:
-    """The person whose database this is; None where an older program wrote it, or it cannot be read."""
+    """Return the database's owner, or None if it is unreadable or from an older pkn."""
     with contextlib.suppress(sqlite3.Error), _looking(path) as connection:
         return get_setting(connection, OWNER)
     return None
 
 
 def log_problem(path: Path) -> str | None:
-    """Tell what is wrong with the log beside a database, where SQLite would drop what was committed.
-
-    Raises:
-        OSError.
-    """
+    """Describe log damage that would make SQLite drop commits. Raises OSError."""
     damage = None if was_closed_in_order(path) else damage_in_log(log_of(path), path)
     return None if damage is None else str(damage)
 
 
 def was_closed_in_order(path: Path) -> bool:
-    """Whether the last program closed the database: its last connection folds the log in and deletes it."""
+    """Tell whether the database was closed cleanly, which removes its log."""
     return not (log_of(path).exists() and log_of(path).stat().st_size)
 
 
@@ -171,14 +162,14 @@ def _prepare(connection: sqlite3.Connection, path: Path) -> None:
     connection.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
     connection.execute("PRAGMA secure_delete = ON").fetchall()
     connection.execute("PRAGMA foreign_keys = ON")
-    # Journals of statements and sorters hold texts: they stay in memory.
+    # Statement journals and sorters hold texts, so keep them off the disk.
     connection.execute("PRAGMA temp_store = MEMORY")
     database = Database(connection, execute_plugins=False)
-    # An update that was cut off has its backup. Another one would take the place of the last whole state.
+    # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
     if not is_begun and MIGRATIONS.applied(database) and MIGRATIONS.pending(database):
         make_backup(connection, path.parent, now=int(time.time() * 1000))
-    # Before the first step: an older program must not write to a schema that is half new.
+    # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
     # A new database takes all steps with one sync.
     with database.atomic() if is_new else contextlib.nullcontext():

@@ -1,11 +1,9 @@
-"""What was deleted is to be in no file: the log, free space inside pages, files of blocks, backups.
+"""Erasure of deleted data from the log, unused page space, block files and backups.
 
-Secure delete overwrites a deleted row where it lies. That is not enough: the log holds earlier images of the
-page, and when SQLite divides or joins pages it leaves copies of rows in the unused part of a page (1 of 1,500
-deleted rows was found there). So after a retraction the unused parts of all pages are overwritten, the log is
-folded in and cut to nothing, and a new backup takes the place of the others. All of it happens in small
-pieces between writes. What is still to be done is a row of table `erasure`, written in the same transaction
-as the deletion, so that it is finished after a crash as well.
+Secure delete overwrites only the row itself. The log keeps earlier page images, and page splits and merges
+leave copies in unused space (1 of 1,500 deleted rows in a trial). So a retraction zeroes all unused space,
+truncates the log and replaces the backups, in small steps between writes. Pending work is noted in table
+`erasure` within the deleting transaction, so it survives a crash.
 """
 
 from __future__ import annotations
@@ -28,39 +26,39 @@ from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.index.index import tidy_now
 
 IN_FILE = 1
-"""The place of a block that has a file (SPEC, On disk)."""
+"""The `place` of a block that is stored as a file (SPEC, On disk)."""
 PAGES = b""
-"""In place of a CID: unused parts of pages hold what was deleted."""
+"""Pseudo-CID for deleted data in unused page space."""
 STRAYS = b"\x00"
-"""In place of a CID: beginnings of blocks, and files that no row tells of."""
+"""Pseudo-CID for partial blocks and files without a row."""
 BACKUPS = b"\x01"
-"""In place of a CID: the backups hold what was deleted, and the database does no more."""
+"""Pseudo-CID for deleted data that only the backups still hold."""
 UNDER_WAY = b"\x02"
-"""In place of a CID: as PAGES, once the overwriting has begun. A retraction that comes meanwhile notes PAGES
-again: it gets a round of its own."""
+"""Pseudo-CID that replaces PAGES during a pass. A retraction meanwhile notes PAGES again and gets another
+pass."""
 IDLE_SECONDS = 0.5
-"""Retractions of others that arrive in a row are erased together, when the writer has nothing to do."""
+"""Idle time before erasing, so that a series of retractions shares one pass."""
 _PAUSE_SECONDS = 0.02
-"""Between two pieces: writes come first."""
+"""Pause between steps, for writes."""
 _READ_SECONDS = 0.25
-"""Until a reader is looked for again whose snapshot keeps the log."""
+"""Retry delay while a reader's snapshot pins the log."""
 _MOST_TRIES = 8
 _FREE_PAGES = 1024
-"""Given back to the system at once."""
+"""Pages returned to the system per step."""
 
 
 def erasure_needed(db: sqlite3.Connection) -> None:
-    """Note, in the transaction that deletes something retracted, that its traces are to be erased."""
+    """Schedule erasure, within the transaction that deletes retracted data."""
     db.executemany("INSERT OR IGNORE INTO erasure (cid) VALUES (?)", [(PAGES,), (STRAYS,)])
 
 
 def file_unneeded(db: sqlite3.Connection, cid: bytes) -> None:
-    """Note that the file of a block is to be deleted."""
+    """Schedule the deletion of a block's file."""
     db.execute("INSERT OR IGNORE INTO erasure (cid) VALUES (?)", (cid,))
 
 
 class Eraser:
-    """Works in the writer's thread, between transactions."""
+    """Erasure in the writer's thread, between transactions."""
 
     def __init__(
         self,
@@ -83,11 +81,11 @@ class Eraser:
         self._tries = 0
         self._put_off = False
         self.problem: str | None = None
-        """Why retracted texts may still be in the backups."""
+        """The reason why backups may still hold retracted texts."""
 
     @property
     def is_due(self) -> bool:
-        """Whether there is something that can be done now."""
+        """Whether a step can run now."""
         return not self._put_off and self._soundness.damage is None and bool(self._noted())
 
     @property
@@ -96,14 +94,13 @@ class Eraser:
         return not self._noted()
 
     def retry(self) -> None:
-        """Look again at what could not be done."""
+        """Allow postponed work again."""
         self._put_off, self._tries = False, 0
 
     def step(self) -> float | None:
-        """Do a piece of what is noted; after how many seconds the next may follow. None: nothing is left, or
-        it cannot be done now.
+        """Do one step. Return the seconds until the next, or None if finished or postponed.
 
-        A failure (no room, somebody else reading the file) is logged, and the work stays noted.
+        A failure, such as a full disk or another reader, is logged and leaves the work pending.
         """
         if not self.is_due:
             return None
@@ -118,9 +115,9 @@ class Eraser:
         return None
 
     def remove_stray_files(self) -> None:
-        """Delete files of blocks that no row tells of: their write was refused, or a crash came before it.
+        """Delete block files without a row, left by a refused write or a crash.
 
-        One that somebody is about to refer to is written again then (`put_block`).
+        If a pending write needs one, `put_block` writes it again.
         """
         self._files.remove_all(self._unneeded(self._files.held()))
 
@@ -161,25 +158,25 @@ class Eraser:
     def _erase_pages(self, begin: int) -> float | None:
         if begin == 0 and self._pragma("freelist_count"):
             self._connection.execute(f"PRAGMA incremental_vacuum({_FREE_PAGES})").fetchall()
-        # What a page in the log has in its unused part would come back with it.
+        # A page in the log would bring its unused bytes back.
         if not self._fold_log("PASSIVE"):
             return self._wait_for_reader()
         count, before = self._pragma("page_count"), self._page_count
         self._page_count = count
         if count < before:
-            # Pages were moved to the front, where this round has been already.
+            # Pages moved into the part that this pass has finished.
             self._next = 0
             return _PAUSE_SECONDS
         if begin < self._pages.size:
             self._next = self._pages.erase_unused(begin)
-            # And so would what a page has in the writer's own memory.
+            # Cached pages would bring their unused bytes back too.
             self._connection.execute("PRAGMA shrink_memory")
             return _PAUSE_SECONDS
         self._pages.sync()
         if not self._fold_log("TRUNCATE"):
             return self._wait_for_reader()
         self._next, self._tries = None, 0
-        # A backup that is being made may have begun before.
+        # A backup in progress may predate the erasure.
         self._backup = None
         self._change(done=[UNDER_WAY], then=BACKUPS)
         return 0
@@ -202,7 +199,7 @@ class Eraser:
         return 0
 
     def _wait_for_reader(self) -> float | None:
-        # A backup that is being made has an end.
+        # Waiting for a backup does not count, since it ends.
         self._tries += not self._maintenance.is_backing_up
         if self._tries < _MOST_TRIES:
             return _READ_SECONDS
@@ -211,7 +208,7 @@ class Eraser:
         return None
 
     def _fold_log(self, how: str) -> bool:
-        """Whether the whole log is in the file now; no reader is waited for."""
+        """Checkpoint without waiting for readers, and tell whether it was complete."""
         timeout = self._pragma("busy_timeout")
         self._connection.execute("PRAGMA busy_timeout = 0")
         try:

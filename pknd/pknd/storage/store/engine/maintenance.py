@@ -1,4 +1,4 @@
-"""Work on the whole database, in threads beside the store's own: backups, and a search for damage."""
+"""Background threads for backups and damage checks."""
 
 from __future__ import annotations
 
@@ -22,8 +22,7 @@ from pknd.storage.store.errors import StoreDamaged
 
 _CLOSE_SECONDS = 1.0
 _DUTY = 9
-"""After each piece comes a pause of so many times its duration, which leaves nine tenths of the disk's
-time."""
+"""Ratio of pause to work, which leaves nine tenths of the disk's time to others."""
 _LEAST_PAUSE_SECONDS = 0.1
 _FIRST_SECONDS = 1.0
 """There are no pauses in the first second, which is enough for most homes."""
@@ -65,9 +64,9 @@ class Maintenance:
         return self._one.locked()
 
     def look_through(self) -> Future[None]:
-        """Begin to look for damage, piece by piece. The result is set after the first second.
+        """Start an incremental damage check. The future resolves after its first second.
 
-        If damage is found, nothing is written any more.
+        Any damage stops all writes.
         """
         first: Future[None] = Future()
         self._begin(lambda: self._look(first), "pkn-check")

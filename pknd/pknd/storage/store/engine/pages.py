@@ -1,7 +1,7 @@
-"""Pages of an SQLite file: where their unused bytes are, and whether they can be what they claim to be.
+"""Parsing of SQLite pages, to find unused bytes and damage.
 
-The format is documented and stable (sqlite.org/fileformat2.html). SQLite itself can do neither of two things
-in small steps: erase what it leaves in the unused part of a page, and look for damage in a large file.
+SQLite can neither erase unused space nor check a large file incrementally. The format is documented and
+stable (sqlite.org/fileformat2.html).
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ _LOCK_BYTE = 0x4000_0000
 _MAP_ENTRY_BYTES = 5
 _INTERIOR, _LEAF = frozenset({2, 5}), frozenset({10, 13})
 _BTREE_ENTRIES = frozenset({1, 5})
-"""In a pointer map: the root of a B-tree, and any other page of one."""
+"""Pointer map types of a B-tree's root and its other pages."""
 _MAP_ENTRIES = range(1, 6)
 _TREE_HEADER = struct.Struct(">BHHHB")
 _FREE_HEADER = struct.Struct(">HH")
 
 
 class PageDamaged(Exception):
-    """A page is not what SQLite writes."""
+    """A page violates SQLite's format."""
 
     def __init__(self, number: int, problem: str) -> None:
         super().__init__(f"page {number}: {problem}")
@@ -32,7 +32,7 @@ class PageDamaged(Exception):
 
 @value_class
 class Layout:
-    """What the header of a file says: bytes of a page, those in use, and whether there are pointer maps."""
+    """Page size, usable bytes per page, and whether the file has pointer maps."""
 
     size: int
     usable: int
@@ -40,10 +40,7 @@ class Layout:
 
     @classmethod
     def of(cls, header: bytes) -> Layout:
-        """
-        Raises:
-            PageDamaged: this is no header.
-        """
+        """Parse a header. Raises PageDamaged."""
         if len(header) < _HEADER_BYTES or not header.startswith(b"SQLite format 3\0"):
             raise PageDamaged(1, "no SQLite header")
         size = int.from_bytes(header[16:18], "big")
@@ -53,7 +50,7 @@ class Layout:
         return cls(size, size - header[20], any(header[52:56]))
 
     def map_of(self, number: int) -> int | None:
-        """The page with the entry of a page in the pointer map; that page itself for a map; None without."""
+        """Return the pointer map page that covers a page, if any. A map page covers itself."""
         if not self.mapped or number < 2:
             return None
         together = self.usable // _MAP_ENTRY_BYTES + 1
@@ -66,11 +63,7 @@ class Layout:
 
 
 def kind_in_map(layout: Layout, entries: bytes, map_page: int, number: int) -> int:
-    """The kind of a page by its pointer map.
-
-    Raises:
-        PageDamaged: there is no such kind.
-    """
+    """Return a page's type from its pointer map. Raises PageDamaged for an unknown type."""
     at = _MAP_ENTRY_BYTES * (number - map_page - 1)
     kind = entries[at] if 0 <= at < layout.usable else 0
     if kind not in _MAP_ENTRIES:
@@ -79,17 +72,13 @@ def kind_in_map(layout: Layout, entries: bytes, map_page: int, number: int) -> i
 
 
 def is_tree(kind: int | None, page: bytes) -> bool:
-    """Whether a page belongs to a B-tree; `kind` as the map says, None where there is no map."""
-    # Without a map: any other page begins with the number of a page, whose first byte is 0 below 64 GiB.
+    """Tell whether a page belongs to a B-tree. `kind` is its pointer map type, if any."""
+    # Other pages start with a page number, whose first byte is 0 below 64 GiB.
     return page[0] != 0 if kind is None else kind in _BTREE_ENTRIES
 
 
 def unused_parts(page: bytes, number: int, usable: int) -> list[tuple[int, int]]:
-    """The parts (begin, end) of a B-tree's page that hold nothing.
-
-    Raises:
-        PageDamaged: the page cannot be one of a B-tree.
-    """
+    """Return the unused (begin, end) ranges of a B-tree page. Raises PageDamaged."""
     start = _HEADER_BYTES if number == 1 else 0
     kind, free, cells, content, _ = _TREE_HEADER.unpack_from(page, start)
     if kind not in _LEAF and kind not in _INTERIOR:

@@ -1,4 +1,4 @@
-"""Reading: a few threads with a connection each, one snapshot a piece of work."""
+"""Reader threads, with a connection each and a snapshot per job."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 READER_THREADS = 2
 MOST_WAITING_READS = 256
-"""Readers beyond these wait before they are queued."""
+"""Most queued reads. Further callers wait."""
 BUSY_TIMEOUT_MS = 10_000
 _READER_CACHE_KIB = 4 * 1024
 
@@ -32,7 +32,7 @@ def open_reader(path: Path) -> sqlite3.Connection:
 
 
 class ReaderPool:
-    """Opened lazily: a thread's connection is made with its first work."""
+    """A thread pool that opens its connections lazily."""
 
     def __init__(self, path: Path, soundness: Soundness) -> None:
         self._path = path
@@ -50,7 +50,7 @@ class ReaderPool:
             return await asyncio.get_running_loop().run_in_executor(self._executor, self._run, work)
 
     def read_now(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        """Run `work` in the calling thread, which is not that of the event loop."""
+        """Run `work` in the calling thread, off the event loop."""
         return self._run(work)
 
     def release_memory(self) -> None:
@@ -60,7 +60,7 @@ class ReaderPool:
                 self._close_connections()
 
     def close(self) -> None:
-        """Finish what was accepted and close the connections; blocking."""
+        """Block until accepted reads finish, then close the connections."""
         self._executor.shutdown()
         with self._gate:
             self._closed = True
@@ -82,7 +82,7 @@ class ReaderPool:
             return self._snapshot(work)
         except (sqlite3.Error, OSError) as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_READONLY:
-                raise  # the work tried to write: a fault of ours, not of the file
+                raise  # the work tried to write, which is a bug and not damage
             raise self._soundness.translated(error) from error
         finally:
             with self._gate:

@@ -1,7 +1,7 @@
-"""Taking over what can still be read of a damaged database.
+"""Recovery of the readable parts of a damaged database.
 
-Records are signed and blocks are named by their hashes, so that each can be checked by itself and goes
-through the store's one entrance. Only what the user has set up (people, keys, settings) is taken as it is.
+Records and blocks are verified by signature or hash, and ingested as usual. Only the user's setup (people,
+keys, settings) is copied unchecked.
 """
 
 from __future__ import annotations
@@ -31,21 +31,24 @@ SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
     *("feed", "feed_entry", "enclosure", "served_feed", "web_page"),
 )
-"""Tables of what the user has set up and the daemon has learnt: taken over as they are."""
+"""Tables of the user's setup and the daemon's knowledge, copied unchecked."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
-"""Tables that say what is not to be taken in again: added to what a backup has."""
+"""Tables that prevent repeated imports and ingests, merged with the backup's."""
 _COUNTER = "index-changes"
-"""A setting that belongs to the index of its own database."""
+"""A setting that is valid only for its own database's index."""
 _AT_ONCE = 500
 _FARTHEST = 2**40
-"""No table has so many rows: whatever is damaged from a row to here is damaged to its end."""
+"""More rows than any table has. Damage that reaches this far covers the rest of the table."""
 _UNREADABLE = (sqlite3.Error, RecordError, BadEncoding, CannotOpen, ValueError, TypeError, OverflowError)
 
 
 @dataclass(slots=True)
 class Salvaged:
-    """`records` came in that the backup does not have; `refused`, by author, could be read and have no place
-    here any more; `partly` are tables that could not be read whole."""
+    """The result of a salvage.
+
+    `records` counts those beyond the backup, and `refused` the readable but rejected ones by author. `partly`
+    names tables with unreadable rows.
+    """
 
     records: int = 0
     refused: Counter[bytes] = field(default_factory=Counter)
@@ -55,7 +58,7 @@ class Salvaged:
 def salvage(
     source: sqlite3.Connection, target: sqlite3.Connection, files: BlockFiles, *, now: int
 ) -> Salvaged:
-    """Take over into `target` what can be read of `source` and is not there; `now` in ms since 1970."""
+    """Copy the readable data that `target` lacks from `source`. `now` is in ms since 1970."""
     done = Salvaged()
     with target:
         target.execute("BEGIN IMMEDIATE")
@@ -64,7 +67,7 @@ def salvage(
         _remove_retracted(target)
     blocks = _Blocks(source, target, files)
     epochs = {tag: EpochKey(secret) for tag, secret in target.execute("SELECT tag, secret FROM epoch")}
-    # Devices first, since the records that they signed come in only after them.
+    # Devices go first, since ingesting their records needs them.
     for devices in (True, False):
         rows = _unknown(source, target, done, devices=devices)
         while batch := list(islice(rows, _AT_ONCE)):
@@ -77,7 +80,7 @@ def salvage(
 def rows_by_number(
     db: sqlite3.Connection, table: str, columns: str, damaged: set[str]
 ) -> Iterator[tuple[object, ...]]:
-    """All rows of a table that can be read, with their numbers first; damaged places are stepped over."""
+    """Yield a table's readable rows, each led by its rowid, skipping damage."""
     query = f"SELECT rowid, {columns} FROM {table} NOT INDEXED WHERE rowid >= ? ORDER BY rowid"  # noqa: S608
     begin: int | None = 0
     while begin is not None:
@@ -92,7 +95,7 @@ def rows_by_number(
 
 
 def _next_readable(db: sqlite3.Connection, query: str, bad: int) -> int | None:
-    """The first number after a damaged place from which on rows can be read; None at the end."""
+    """Return the first readable rowid after damage, or None."""
 
     def reads(number: int) -> bool:
         try:
@@ -133,7 +136,7 @@ def _take_table(source: sqlite3.Connection, target: sqlite3.Connection, table: s
 def _both_ends(
     source: sqlite3.Connection, target: sqlite3.Connection, table: str
 ) -> tuple[list[tuple[object, ...]], list[str], bool]:
-    """The rows before and after a damaged place, their columns, and whether there is none."""
+    """Return the rows on both sides of any damage, their columns, and whether the table is intact."""
     about = target.execute("SELECT name, pk FROM pragma_table_info(?)", (table,)).fetchall()
     keys = sorted((pk, name) for name, pk in about if pk)
     found: dict[tuple[object, ...], tuple[object, ...]] = {}
@@ -155,7 +158,7 @@ def _both_ends(
 
 
 def _remove_retracted(target: sqlite3.Connection) -> None:
-    """A backup may be older than a retraction."""
+    """Apply retractions that are newer than the backup."""
     rows = target.execute("SELECT rowid FROM record WHERE id IN (SELECT id FROM retracted_record)").fetchall()
     if rows:
         remove_records(target, [row for (row,) in rows])
@@ -169,7 +172,7 @@ def _remove_retracted(target: sqlite3.Connection) -> None:
 
 @value_class
 class _Row:
-    """A record that travels; `cited`: the number of the row that has its content."""
+    """A wire record. `cited` is the row that has its content."""
 
     block: bytes
     cited: int
@@ -203,7 +206,7 @@ def _take_records(
             if not isinstance(record.body, Sealed):
                 arrivals.append((Arrival(record), row.cited))
             elif (epoch := epochs.get(record.body.tag)) is not None:
-                # Records are opened on arrival alone. One whose key is lost has to come again after the key.
+                # Records are opened only on arrival. One without its key must be fetched again later.
                 arrivals.append((Arrival(record, open_sealed(record, epoch)), row.cited))
         except _UNREADABLE:
             done.partly.add("record")
@@ -217,15 +220,15 @@ def _take_records(
 
 
 class _Blocks:
-    """Contents of records, by the number that a record has in the damaged database."""
+    """Contents of records, by their rowid in the damaged database."""
 
     def __init__(self, source: sqlite3.Connection, target: sqlite3.Connection, files: BlockFiles) -> None:
         self._source, self._target, self._files = source, target, files
-        # By number and not by the index, which may be damaged where the blocks are not.
+        # Avoid the index, which may be damaged even if the blocks are intact.
         self._numbers = {cid: number for number, cid in rows_by_number(source, "block", "cid", set())}
 
     def take(self, old: int, new: int) -> None:
-        """Take over the content of one record, as far as it is there."""
+        """Copy the readable blocks of one record."""
         payload = self._target.execute("SELECT cid, size FROM payload WHERE record = ?", (new,)).fetchone()
         if payload is None:
             return
@@ -262,7 +265,7 @@ class _Blocks:
     def _refer(
         self, cid: Cid, size: int, place: int, original: OwnFileRow, position: int, record: int
     ) -> None:
-        """A part of an own file, which is compared with its name whenever it is read."""
+        """Reference a part of the user's file. Each read checks it against its CID."""
         same = "path = ? AND size = ? AND mtime_ns = ? AND key IS ? AND pieces IS ?"
         held = self._target.execute(f"SELECT rowid FROM own_file WHERE {same}", original).fetchone()  # noqa: S608
         if held is None:

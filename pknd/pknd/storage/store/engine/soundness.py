@@ -1,4 +1,4 @@
-"""Whether the database is whole, as far as this run has found out."""
+"""Tracking of database damage found in this run."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from pknd.storage.store.errors import StoreDamaged, translated
 
 
 class Soundness:
-    """What all threads of a store know of damage: one that meets it ends writing for all."""
+    """Damage state shared by a store's threads. Any finding stops all writes."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self.damage: StoreDamaged | None = None
 
     def translated(self, error: BaseException) -> BaseException:
-        """The typed error for a failure around the database; damage is remembered."""
+        """Return the typed error for a failure, and remember damage."""
         told = translated(error, self._path)
         if isinstance(told, StoreDamaged):
             self.found(told)
@@ -30,19 +30,15 @@ class Soundness:
             log.event("store.damaged", LogLevel.ERROR, error=str(damage), hint=damage.hint)
 
     def check(self) -> None:
-        """
-        Raises:
-            StoreDamaged: nothing may be written any more.
-        """
+        """Raise StoreDamaged if damage is known."""
         if self.damage is not None:
             raise self.damage.again()
 
 
 def problem_of(connection: sqlite3.Connection) -> str | None:
-    """What is wrong with the structure of a database, by reading all of it; None when it is whole.
+    """Check a database's whole structure, and return its problem, if any.
 
-    Raises:
-        sqlite3.Error: it cannot even be begun.
+    Raises sqlite3.Error if the check cannot start.
     """
     try:
         found = str(connection.execute("PRAGMA quick_check(1)").fetchone()[0])

@@ -1,9 +1,8 @@
-"""SQLite's write-ahead log: damage that SQLite does not tell, and the pages behind it.
+"""Detection of silent damage in SQLite's write-ahead log, and recovery of later pages.
 
-SQLite reads the log up to the first frame whose checksum is wrong, and takes that for its end. This is right
-after a power cut, which spoils the transaction that was being written and nothing after it. Where whole
-transactions follow, a frame was damaged later, and SQLite would drop them without a word. The format is
-documented and stable (sqlite.org/fileformat2.html, section 4).
+SQLite treats the first bad checksum as the log's end. That is right after a power cut, which spoils only the
+last transaction. If complete transactions follow, the frame was damaged later, and SQLite would silently drop
+them. The format is documented and stable (sqlite.org/fileformat2.html, section 4).
 """
 
 from __future__ import annotations
@@ -29,10 +28,10 @@ _Words = npt.NDArray[np.uint32]
 
 @value_class
 class _Frames:
-    """Some frames in a row.
+    """Consecutive frames.
 
-    `sizes`: pages of the database after a commit, else 0. `sums_hold`: the checksum follows from that of the
-    frame before.
+    `sizes` is the database's page count for a commit frame, else 0. `sums_hold` marks checksums that follow
+    from the previous frame's.
     """
 
     pages: _Words
@@ -54,13 +53,10 @@ class LogDamage:
 
 
 def damage_in_log(log: Path, database: Path) -> LogDamage | None:
-    """Look for a damaged frame with whole transactions after it.
+    """Find a damaged frame that was synced. Raises OSError.
 
-    The transaction of the damaged frame must have ended, and another frame must follow: only then was it
-    surely synced. Damage in the last transaction is not told from a power cut.
-
-    Raises:
-        OSError.
+    Only a frame after the end of its transaction proves that. Damage in the last transaction looks like a
+    power cut.
     """
     page_size = _page_size(log, database)
     found = None if page_size is None else _damage(log, page_size)
@@ -107,8 +103,7 @@ def _damage(log: Path, page_size: int) -> LogDamage | None:
 
 
 def _page_size(log: Path, database: Path) -> int | None:
-    """The bytes of a page, as the database says, or its log where that has the first page; None where neither
-    does."""
+    """Return the page size from the database's header, else from the log's, else None."""
     with database.open("rb") as file, log.open("rb") as other:
         try:
             return Layout.of(file.read(100)).size
@@ -118,9 +113,9 @@ def _page_size(log: Path, database: Path) -> int | None:
 
 
 def _salts_in_header(log: Path) -> int | None:
-    """The salts of this log's frames; None where the header is damaged.
+    """Return the log's salts, or None if its header is damaged.
 
-    Frames of earlier logs, with other salts, may lie behind them.
+    Frames of earlier logs, with other salts, may follow the current ones.
     """
     with log.open("rb") as file:
         header = file.read(_HEADER.size)
@@ -135,18 +130,18 @@ def _salts_in_header(log: Path) -> int | None:
 
 
 def _words_of(header: bytes) -> str:
-    """The type of the words in the checksums; little-endian where the header does not say it."""
+    """Return the dtype of checksum words, little-endian by default."""
     return ">u4" if header[:4] == (_MAGIC | _BIG_ENDIAN).to_bytes(4, "big") else "<u4"
 
 
 def _salts_of(frames: _Frames) -> int | None:
-    """The salts of the first intact frame."""
+    """Return the first intact frame's salts."""
     intact = np.flatnonzero(frames.sums_hold)
     return int(frames.salts[intact[0]]) if len(intact) else None
 
 
 def _read(log: Path, page_size: int) -> Iterator[_Frames]:
-    """The frames of a log, many at once."""
+    """Yield a log's frames in batches."""
     frame_bytes = _FRAME_HEADER_BYTES + page_size
     with log.open("rb") as file:
         header = file.read(_HEADER.size)
@@ -166,7 +161,7 @@ def _read(log: Path, page_size: int) -> Iterator[_Frames]:
 
 
 def _checksums(seeds: _Words, words: npt.NDArray[np.uint32]) -> _Words:
-    """The checksums of all frames, each going on from its seed."""
+    """Compute each frame's checksum from its seed."""
     columns = np.ascontiguousarray(words.T).astype(np.uint32)
     first, second = seeds[:, 0].copy(), seeds[:, 1].copy()
     for at in range(0, len(columns), 2):

@@ -1,4 +1,4 @@
-"""Writing: one thread, many pieces of work in one transaction, results only after it is on disk."""
+"""The writer thread, which commits jobs in groups and returns results once they are on disk."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
 MOST_WAITING_WRITES = 512
-"""Writers beyond these wait their turn: the queue stays bounded."""
+"""Most queued writes. Further callers wait."""
 MOST_SHARING = 256
 """Writes in one transaction: enough to make the fsync cheap, few enough to answer soon."""
 
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """`alone`: runs outside any transaction, between two of them. `large`: see `Store.write`."""
+    """A queued write. An `alone` job runs between transactions. See `Store.write` for `large`."""
 
     work: Work[Any]
     future: asyncio.Future[Any]
@@ -47,14 +47,12 @@ class Job:
 
 
 class GroupWriter:
-    """Owns the writer's connection while it runs.
+    """The owner of the writer's connection. It refuses all work once damage is known.
 
-    In the writer's thread `before_commit` is called at the end of each transaction of a group, and `undone`
-    where that comes to nothing; `after_commit` is called before results are given out and returns how many
-    seconds later `when_idle` wants to be called; None when there is nothing to do. `when_idle` returns the
-    same, and is called for the first time at once.
-
-    Once damage of the database is known, whoever found it, all work is refused.
+    The callbacks run in the writer's thread:
+    - `before_commit` ends each group's transaction, and `undone` follows if that fails.
+    - `after_commit` runs before results are delivered. It returns the seconds until `when_idle`, or None.
+    - `when_idle` returns the same, and first runs at the start.
     """
 
     def __init__(
@@ -88,14 +86,14 @@ class GroupWriter:
             self._room.release()
             raise RuntimeError("the store is closed")
         job = Job(work, asyncio.get_running_loop().create_future(), alone, large)
-        # The place is given back when the work is done, not when its caller has lost patience.
+        # Free the slot when the work ends, even if its caller was cancelled earlier.
         job.future.add_done_callback(self._finished)
         self._jobs.put(job)
         result: T = await asyncio.shield(job.future)
         return result
 
     def close(self) -> None:
-        """Finish what was accepted; blocking."""
+        """Block until accepted work is done."""
         if not self._closed:
             self._closed = True
             self._jobs.put(None)
@@ -104,7 +102,7 @@ class GroupWriter:
     def _finished(self, future: asyncio.Future[Any]) -> None:
         self._room.release()
         if not future.cancelled():
-            future.exception()  # a caller that went away does not make it an unheard one
+            future.exception()  # mark it as retrieved, since the caller may be gone
 
     def _loop(self) -> None:
         following: Job | None = None
@@ -146,7 +144,7 @@ class GroupWriter:
             else:
                 self._commit_together(jobs)
         except BaseException as error:
-            # Whatever it was, nobody may wait for ever, and the next work gets its chance.
+            # Any error must reach the waiting callers and leave the thread running.
             for job in jobs:
                 job.error = job.error or error
         self._settle(jobs)
@@ -158,7 +156,7 @@ class GroupWriter:
 
         loops = {job.future.get_loop() for job in jobs}
         for loop in loops:
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+            with contextlib.suppress(RuntimeError):  # a closed loop has no waiters
                 loop.call_soon_threadsafe(settle)
 
     def _run_alone(self, job: Job) -> None:
@@ -173,7 +171,7 @@ class GroupWriter:
         try:
             connection.execute("BEGIN IMMEDIATE")
             if len(jobs) == 1:
-                # No savepoint: it would keep a copy of each page that is changed.
+                # A savepoint would needlessly copy each changed page.
                 jobs[0].result = jobs[0].work(connection)
             else:
                 for job in jobs:
@@ -195,11 +193,10 @@ class GroupWriter:
         self._idle_after = self._after_commit()
 
     def _run(self, job: Job) -> None:
-        """Run one of a group; its failure undoes its own changes alone.
+        """Run one job of a group in a savepoint.
 
-        Raises:
-            sqlite3.Error: SQLite has ended the whole transaction, as it may when there is no room.
-            StoreDamaged: nothing of the group may be kept.
+        Raises StoreDamaged, or sqlite3.Error if SQLite aborted the transaction, as on a full disk. Both fail
+        the whole group.
         """
         connection = self._connection
         connection.execute("SAVEPOINT job")
