@@ -1,7 +1,6 @@
-"""Items and comments in the order in which they came, until it was looked whether they are news (SPEC, On
-disk).
+"""Queue of items and comments not yet checked for news (SPEC, On disk).
 
-Numbers of rows do not serve for that: SQLite gives that of the newest record again once it is deleted.
+Rowids cannot give the order, since SQLite reuses the newest one after a deletion.
 """
 
 from __future__ import annotations
@@ -16,20 +15,22 @@ from pknd.storage.store.rows import insert_rows
 
 
 def note_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
-    """Items or comments were stored, in this order; in the transaction that stores them."""
+    """Queue items or comments in order, within the transaction that stores them."""
     insert_rows(db, "INSERT INTO arrival (record)", 1, [(rowid,) for rowid in rowids])
 
 
 def last_arrival(db: sqlite3.Connection) -> int:
-    """The number of the latest arrival there ever was; 0 before the first."""
+    """Return the highest arrival number ever used, or 0."""
     row = db.execute("SELECT seq FROM sqlite_sequence WHERE name = 'arrival'").fetchone()
     return 0 if row is None else int(row[0])
 
 
 @value_class
 class Came:
-    """An arrival and what its row says, the record itself undecoded. `later`: it is no first version;
-    `derived`: it may say that it was made of another item."""
+    """An arrival with its record's columns.
+
+    `later` marks a later version, and `derived` a possible cutting.
+    """
 
     seq: int
     rowid: int
@@ -44,7 +45,7 @@ class Came:
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
-    """What came after an arrival and is still here, in order."""
+    """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
         "SELECT seq, record, author, kind, item, time, item <> id, head, shown,"
         " instr(block, CAST('derived_from' AS BLOB)) FROM arrival"
@@ -58,12 +59,12 @@ def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came
 
 
 def forget_arrivals(db: sqlite3.Connection, upto: int) -> None:
-    """All up to this one were looked at."""
+    """Drop the checked arrivals through `upto`."""
     db.execute("DELETE FROM arrival WHERE seq <= ?", (upto,))
 
 
 class ArrivalFeed:
-    """Says after a commit that items came. `after_commit` belongs to the writer's thread."""
+    """Notifier of commits that bring items. `after_commit` runs in the writer's thread."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection

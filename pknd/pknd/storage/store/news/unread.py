@@ -1,4 +1,4 @@
-"""News that were not looked at yet, and when they were last (SPEC, On disk; Search, News)."""
+"""Unseen news, and the time of the last look (SPEC, On disk; Search, News)."""
 
 from __future__ import annotations
 
@@ -17,15 +17,14 @@ from pknd.storage.store.rows import insert_found
 from pknd.storage.store.settings import get_setting, put_setting
 
 MOST_NEWS = 10_000
-"""Items that are kept as news; of somebody who never looks at them the oldest are dropped."""
+"""Most unseen news kept. The oldest are dropped."""
 _LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
-"""SQL for records of one audience, or without a value of any."""
+"""SQL for records of one audience, or of any if the value is NULL."""
 _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
-# What a person published is news while the user trusts them. A remark, or an item made of the user's, is news
-# while its author, or a person who passes it on, is within the horizon. In a circle all members are told. A
-# match is news whoever wrote it.
+# Published items are news while their author is trusted. Remarks and cuttings are news while their author or
+# relayer is within the horizon. All members of a circle count. Matches are news from any author.
 _STILL = (
     "CASE WHEN news.reason = 'version' OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
@@ -33,13 +32,13 @@ _STILL = (
     f" AND (record.author IN (SELECT author FROM near) OR {PASSED_ON_BY_NEAR}))"
     f" OR (news.reason = 'feed' AND {_FEED} IS NOT NULL) THEN news.reason END"
 )
-# Whoever has not looked at the first version yet is told of the item, not of a change. A remark is none.
+# A later version counts as a change only if the first was seen. Remarks never do.
 _CHANGED = (
     "record.head AND record.item <> record.id"
     " AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item)"
 )
-# What is left out came by somebody who is trusted no more, or for a question that is saved no more.
+# This omits news from people no longer trusted, and matches of removed questions.
 _TOLD = (
     f"({_STILL} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
@@ -48,7 +47,7 @@ _TOLD = (
 
 @value_class
 class FoundNews:
-    """An arrival that is news: for `reason`, or (None) only because it matches the `watches` (numbers)."""
+    """An arrival that is news. Without a `reason` it only matches the numbered `watches`."""
 
     seq: int
     rowid: int
@@ -58,7 +57,7 @@ class FoundNews:
 
 @value_class
 class Unseen:
-    """News with the row of its record; `changed`: it is a later version of what was shown before."""
+    """News with its record's row. `changed` marks a later version of a seen item."""
 
     piece: NewsPiece
     rowid: int
@@ -66,9 +65,8 @@ class Unseen:
 
 
 def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -> None:
-    """Keep what was found among the arrivals up to `upto`, which are done with."""
-    # A record may have been retracted since it was looked at, its row given to another, and a question
-    # removed.
+    """Store the news found through arrival `upto`, and drop those arrivals."""
+    # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_found(
         db,
         "INSERT OR IGNORE INTO news (seq, record, reason)",
@@ -90,7 +88,7 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
 
 
 def unseen(db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None) -> list[Unseen]:
-    """News that may be shown at `now` (ms), in the order of arrival, from beyond the number `after`."""
+    """List the news after number `after` that are visible at `now` (ms), in order of arrival."""
     clause, values = _visible(now)
     rows = db.execute(
         "SELECT news.seq, record.rowid, record.author, record.time, record.item,"  # noqa: S608
@@ -115,7 +113,7 @@ def unseen(db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | 
 
 
 def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
-    """How many `unseen` gives at `now` (ms)."""
+    """Count the `unseen` news at `now` (ms)."""
     clause, values = _visible(now)
     [count] = db.execute(
         "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
@@ -126,7 +124,7 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 
 
 def _visible(now: int) -> tuple[str, list[object]]:
-    """SQL for news that may be shown: an item, or a remark on one."""
+    """Build SQL for visible items and remarks on them."""
     items, values = filter_clauses(Filter(now=now))
     about, more = filter_clauses(Filter(now=now))
     remarks = (
@@ -139,7 +137,7 @@ def _visible(now: int) -> tuple[str, list[object]]:
 
 
 def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | None = None) -> None:
-    """News up to this number were looked at; not what is hidden until its time has come."""
+    """Mark news through `upto` as seen, except hidden ones dated in the future."""
     db.execute(
         "DELETE FROM news WHERE seq <= ?"  # noqa: S608
         f" AND EXISTS (SELECT 1 FROM record WHERE rowid = news.record AND time <= ? AND {_FOR})",
@@ -151,7 +149,7 @@ def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | No
 
 
 def last_look(db: sqlite3.Connection) -> int | None:
-    """When news were last marked as seen (ms)."""
+    """Return when news were last marked seen (ms)."""
     value = get_setting(db, _LOOKED)
     return None if value is None else int(value)
 

@@ -1,4 +1,4 @@
-"""Saved questions: what to look for in whatever comes (SPEC, On disk; Search, Standing queries)."""
+"""Saved questions, matched against arrivals (SPEC, On disk; Search, Standing queries)."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from pknd.storage.store.news.arrivals import last_arrival
 
 @value_class
 class SavedWatch:
-    """`query` is as typed, filters included; the other fields are what it and its options filter by, looked
-    up when it was saved. Times in ms. It looks at what came after the arrival `after`."""
+    """A saved question for arrivals later than `after`.
+
+    `query` is as typed. The filter fields were resolved when it was saved. Times are in ms.
+    """
 
     name: str
     query: str
@@ -31,7 +33,7 @@ _COLUMNS = "name, query, tags, author, kind, since, made, after, number"
 
 
 def saved_watches(db: sqlite3.Connection) -> list[SavedWatch]:
-    """All, in the order in which they were saved."""
+    """List all saved questions, oldest first."""
     return [_watch(row) for row in db.execute(f"SELECT {_COLUMNS} FROM watch ORDER BY number")]  # noqa: S608
 
 
@@ -41,7 +43,7 @@ def find_watch(db: sqlite3.Connection, name: str) -> SavedWatch | None:
 
 
 def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
-    """Keep a question under a name that is free; it looks at what comes from now on."""
+    """Save a question for future arrivals, under an unused name."""
     db.execute(
         "INSERT INTO watch (name, query, tags, author, kind, since, made, after)"
         " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
@@ -59,9 +61,9 @@ def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
 
 
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
-    """Forget a question, and the news that there were because of it alone."""
+    """Remove a question and the news that only it caused."""
     db.execute("DELETE FROM watch WHERE name = ?", (name,))
-    # What somebody wanted to know is nobody's business once they say so: no page and no backup keeps it.
+    # Questions are private, so erase this one from pages and backups too.
     erasure_needed(db)
     db.execute(
         "DELETE FROM news WHERE reason IS NULL"
