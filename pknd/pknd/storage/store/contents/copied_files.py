@@ -1,4 +1,4 @@
-"""Contents of files that will not stay: their blocks are copied into the store."""
+"""Copying of temporary files into the store."""
 
 from __future__ import annotations
 
@@ -11,11 +11,7 @@ from pknd.storage.store.contents.own_pieces import length_of
 
 
 def write_copy(files: BlockFiles, file: OwnFile) -> None:
-    """Write the blocks of a file to disk; blocking. `put_copy` says afterwards which item needs them.
-
-    Raises:
-        OriginalChanged: the file is not what it was.
-    """
+    """Write a file's blocks to disk for a later `put_copy`. This blocks, and raises OriginalChanged."""
     for position in range(len(file.chunks)):
         files.write(file.chunks[position], _block(file, position))
 

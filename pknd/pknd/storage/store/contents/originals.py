@@ -1,4 +1,4 @@
-"""Own files that contents are read from where they lie: what has become of them."""
+"""Detection of changed or missing originals, the user's files that are read in place."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 
 
 class OriginalChanged(Exception):
-    """A referenced file is not what it was when it was published."""
+    """A referenced file changed since it was published."""
 
     code = "original-changed"
 
@@ -39,15 +39,15 @@ def own_file_row(db: sqlite3.Connection, number: int) -> OwnFileRow:
 
 
 def lost_original(db: sqlite3.Connection, record: int) -> OriginalChanged | None:
-    """What has become of an own file that a record's payload is read from; None where nothing has.
+    """Return the error for a record's changed or missing original, if any.
 
-    It may come back: a disk that is not plugged in is no reason to forget it.
+    The reference stays, since an unplugged disk may return.
     """
     return next((found for _, found in lost_own_files(db, record)), None)
 
 
 def bytes_lost(db: sqlite3.Connection, record: int) -> int:
-    """The bytes of a record's blocks that would be read from own files that are not what they were."""
+    """Sum the sizes of a record's blocks in changed or missing originals."""
     return sum(
         db.execute(
             "SELECT coalesce(sum(size), 0) FROM block WHERE own_file = ?"
@@ -59,8 +59,10 @@ def bytes_lost(db: sqlite3.Connection, record: int) -> int:
 
 
 def forget_places_in_lost_originals(db: sqlite3.Connection, cids: Sequence[Cid]) -> None:
-    """Of some blocks that have come from elsewhere: they need own files that are not what they were no more.
-    Until then a block's place in such a file is kept, since the file may come back."""
+    """Drop references into lost originals for blocks that were received again.
+
+    Other references stay, since the file may return.
+    """
     if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
         return
     for cid in cids_of_lost_originals(db, cids):
@@ -73,7 +75,7 @@ def forget_places_in_lost_originals(db: sqlite3.Connection, cids: Sequence[Cid])
 
 
 def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[Cid]:
-    """Those of some blocks that would be read from an own file that is not what it was."""
+    """Return the given blocks that are in changed or missing originals."""
     parts: dict[int, set[Cid]] = {}
     for cid in cids:
         row = db.execute("SELECT own_file FROM block WHERE cid = ?", (cid,)).fetchone()
@@ -88,7 +90,7 @@ def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[C
 
 
 def lost_own_files(db: sqlite3.Connection, record: int) -> Iterator[tuple[int, OriginalChanged]]:
-    """The rows of a record's own files that are not what they were, with what has become of them."""
+    """Yield row and error for each changed or missing original of a record."""
     if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
         return
     found = db.execute(

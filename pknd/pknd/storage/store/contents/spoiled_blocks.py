@@ -15,10 +15,10 @@ from pknd.storage.store.engine.erasure import IN_FILE
 def let_go_of_spoiled(
     db: sqlite3.Connection, files: BlockFiles, *, record: int | None = None, unless_of: AuthorId | None = None
 ) -> int:
-    """Mark contents with a lost or damaged block as missing; return the number of such blocks.
+    """Mark contents with a lost or damaged block as missing, and count those blocks.
 
-    Only blocks of one record count, or only those that no record of an author needs. Damaged files stay until
-    a good block takes their place. No other device may have one, and the disk may merely be out of reach.
+    `record` limits this to one record, and `unless_of` spares an author's blocks. Damaged files stay until
+    replaced, since no other device may have them and the disk may only be unplugged.
     """
     found = 0
     for cid in tuple(files.spoiled):
