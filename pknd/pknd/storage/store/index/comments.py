@@ -1,7 +1,7 @@
-"""The words of comments in the search index: which comments have words of a query, and how many.
+"""Indexing and scoring of comments.
 
-They are apart from those of items. So no figure of a word, and no answer to a peer, is made of what was said
-about an item. Triggers note which comments are to be read or have gone (`store.migrations.m10_comments`).
+Their postings are separate from those of items, so they affect neither word statistics nor answers to peers.
+Triggers note new and deleted comments (`store.migrations.m10_comments`).
 """
 
 from __future__ import annotations
@@ -38,18 +38,17 @@ def add_comments(db: sqlite3.Connection, comments: Sequence[IndexedTerms]) -> No
 
 @value_class
 class CommentScore:
-    """What a comment's words say about a query. `whole`: it has all of them but stop words."""
+    """A comment's score. It is `whole` if it has all query words except stop words."""
 
     score: float
     whole: bool
 
 
 def matching_comments(index: IndexReader, query: Query, statistics: Statistics) -> dict[int, CommentScore]:
-    """The comments that a query finds, by row; whether the words of a phrase follow one another is left to
-    the caller.
+    """Score the matching comments, by row. The caller checks the word order of phrases.
 
-    Each word counts once, and a comment as a text of at least mean length: a short one says no more with a
-    word than an item does.
+    Each word counts once. A comment counts as at least of mean length, so that brevity gives it no lead over
+    items.
     """
     if not index.has_comments():
         return {}
@@ -80,7 +79,7 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
 
 
 def _kept(index: IndexReader, query: Query, docs: Words) -> NDArray[np.bool_]:
-    """Which comments are still there, and have the words of phrases and none that is excluded."""
+    """Mark the comments that still exist, have all phrase words and no excluded one."""
     kept = ~are_among(docs, np.array(sorted(index.forgotten), np.uint32))
     for term in query.excluded:
         kept &= ~are_among(docs, _having(index, term.stems)[0])
@@ -92,12 +91,12 @@ def _kept(index: IndexReader, query: Query, docs: Words) -> NDArray[np.bool_]:
 
 
 def have_comments(index: IndexReader, stems: frozenset[int]) -> bool:
-    """Tell whether a comment has one of some stems, whoever wrote it."""
+    """Tell whether any comment has one of the stems."""
     return len(_having(index, stems)[0]) > 0
 
 
 def _having(index: IndexReader, stems: frozenset[int]) -> tuple[Words, Codes]:
-    """The comments that have one of some stems, and their length codes."""
+    """Return the comments with any of the stems, and their length codes."""
     parts = [part for stem in stems for part in index.list_of(said_of(stem)).comments()]
     if not parts:
         return np.zeros(0, np.uint32), np.zeros(0, np.uint8)

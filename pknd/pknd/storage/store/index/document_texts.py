@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId
 
 
 class DocumentText(NamedTuple):
-    """`problem` tells the user why text is missing."""
+    """An extracted text, with the reason if some is missing."""
 
     text: str
     problem: str | None = None
@@ -18,7 +18,7 @@ class DocumentText(NamedTuple):
 
 def put_text(db: sqlite3.Connection, doc: int, found: DocumentText) -> None:
     """Keep the text of an indexed document, which then counts as read."""
-    # Compressed, so that a small file of a peer cannot unfold on the disk.
+    # Compress it, so that a peer's small file cannot expand on disk.
     db.execute(
         "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
         (found.problem, zlib.compress(found.text.encode(), 3), doc),

@@ -12,7 +12,7 @@ _PREFIX = "doubted:"
 
 
 def doubted_key(author: AuthorId) -> str:
-    """Name the setting that holds the item whose text gave the reason."""
+    """Return the key of the setting that names the refuting item."""
     return _PREFIX + author.hex()
 
 

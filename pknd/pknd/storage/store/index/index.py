@@ -1,8 +1,8 @@
-"""The search index: which documents have a stem, and how often (SPEC, Search; On disk, Postings).
+"""The inverted index (SPEC, Search; On disk, Postings).
 
-A document is a shown head of an item; its number is the record's row. The terms of a record are a pure
-function of the record. A document that is taken out is noted, left out of every answer from then on, and its
-postings are taken out in quiet moments (`tidy_some`), or at once where something was retracted (`tidy_now`).
+A document is a shown head of an item, numbered by its record's row. Its terms are a pure function of the
+record. A removed document is marked and excluded from answers at once. Its postings are deleted in idle time
+(`tidy_some`), or immediately after a retraction (`tidy_now`).
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ _Head: TypeAlias = tuple[int, int, bool, str]
 
 @value_class
 class NewDocument:
-    """A record to be found by its terms. `text` has all stems of its text, where that is here.
+    """A record to index. `text` has all stems of its text, if that is held.
 
-    `plain`: as the first releases did it, for their migrations: later ones add what is lacking.
+    `plain` selects the first releases' terms, for their migrations. Later migrations add the rest.
     """
 
     rowid: int
@@ -68,8 +68,7 @@ def add_document(
 
 
 def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> None:
-    """Make many records findable, in the caller's transaction: by their texts, or else by their sketches
-    where they are believed."""
+    """Index records by their texts, or else by believed sketches, in the caller's transaction."""
     doubted = doubted_among(db, {one.record.author for one in documents})
     lengths, by_sketches = _by_sketches(
         [
@@ -101,9 +100,9 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
 
 
 def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list[Postings]]:
-    """Work out lengths by number, and postings, as `terms_of` does, with all sketches decoded together.
+    """Compute lengths and postings like `terms_of`, but decode all sketches together.
 
-    Documents without a valid sketch that has stems are left out.
+    Documents with an invalid or empty sketch are skipped.
     """
     held = [
         (one, one.record.body, sketch)
@@ -111,7 +110,7 @@ def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list
         if isinstance(one.record.body, Item) and (sketch := counted_sketch(one.record.body)) is not None
     ]
     if len(held) < 2:
-        # One is decoded sooner than the arrays are set up.
+        # Arrays do not pay off for one sketch.
         return {}, []
     decoded = decode_sketches([sketch for _, _, sketch in held])
     found: list[Sketched | None] = []
@@ -137,11 +136,11 @@ def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: 
 def _add(
     db: sqlite3.Connection, heads: Sequence[_Head], postings: Postings, *, whole: Sequence[int] = ()
 ) -> None:
-    """`whole`: the documents whose postings are of all their text."""
+    """Add documents. `whole` lists those indexed by their full text."""
     if not heads:
         return
     _clear(db, [doc for doc, *_ in heads])
-    # First: a document without is noted as one whose text is to be read (`store.migrations.m06_index`).
+    # This goes first, or a trigger marks the document as unread (`store.migrations.m06_index`).
     insert_rows(db, "INSERT INTO whole_document (doc)", 1, [(doc,) for doc in whole])
     insert_rows(db, "INSERT INTO document (doc, length, public, lang)", 4, heads)
     changes: dict[tuple[bool, str], tuple[int, int]] = defaultdict(lambda: (0, 0))
@@ -161,9 +160,9 @@ def change_documents(
     *,
     whole: Sequence[int],
 ) -> None:
-    """Add postings to documents, and drop others, given as (document, stem).
+    """Add postings to documents, and drop the (document, stem) pairs in `dropped`.
 
-    `whole`: those that have all words of their text now. What is added must not be there, or be dropped too.
+    `whole` lists documents that now have all their words. An added posting must be new, or also dropped.
     """
     if dropped:
         docs, stems = np.array(dropped, np.uint32).T
@@ -175,7 +174,7 @@ def change_documents(
 
 
 def remove_document(db: sqlite3.Connection, rowid: int) -> None:
-    """Make a record unfindable; nothing happens if it was no document."""
+    """Remove a record from the index, if it is there."""
     row = db.execute("DELETE FROM document WHERE doc = ? RETURNING length, public, lang", (rowid,)).fetchone()
     if row is not None:
         length, public, lang = row
@@ -185,13 +184,13 @@ def remove_document(db: sqlite3.Connection, rowid: int) -> None:
 
 
 def is_tidy(db: sqlite3.Connection) -> bool:
-    """Whether nothing is left to do for `tidy_some`."""
+    """Tell whether `tidy_some` has no work."""
     forgotten = db.execute("SELECT 1 FROM forgotten_document LIMIT 1").fetchone() is not None
     return not (forgotten or runs.is_merge_due(db))
 
 
 def tidy_some(db: sqlite3.Connection) -> None:
-    """Some tens of milliseconds of work: a step of a merge, or taking out what was forgotten."""
+    """Do one merge step, or purge removed documents, in some tens of milliseconds."""
     gone = forgotten(db)
     if runs.is_merge_due(db):
         runs.merge_some(db, gone)
@@ -200,25 +199,25 @@ def tidy_some(db: sqlite3.Connection) -> None:
 
 
 def tidy_now(db: sqlite3.Connection) -> None:
-    """Take out all postings of documents that are no more."""
+    """Purge all postings of removed documents."""
     _drop(db, forgotten(db))
 
 
 def forgotten(db: sqlite3.Connection) -> set[int]:
-    """Documents that are no more, of which there may still be postings."""
+    """Return removed documents that may still have postings."""
     return {doc for (doc,) in db.execute("SELECT doc FROM forgotten_document")}
 
 
 @value_class
 class Totals:
-    """What scores are computed against: how many documents, and their mean length in stems."""
+    """The number of documents and their mean length in stems."""
 
     documents: int
     mean_length: float
 
 
 def collection(db: sqlite3.Connection, *, public_only: bool) -> Totals:
-    """The whole collection, or the part of it whose summaries are public."""
+    """Return the totals of all documents, or of the public ones."""
     condition = " WHERE public" if public_only else ""
     count, length = db.execute(
         f"SELECT coalesce(sum(documents), 0), coalesce(sum(length), 0) FROM document_total{condition}"  # noqa: S608
@@ -227,27 +226,27 @@ def collection(db: sqlite3.Connection, *, public_only: bool) -> Totals:
 
 
 def languages(db: sqlite3.Connection) -> set[str]:
-    """The languages of the documents."""
+    """Return the documents' languages."""
     return {lang for (lang,) in db.execute("SELECT lang FROM document_total WHERE lang <> ''")}
 
 
 def query_languages(db: sqlite3.Connection, default: str) -> set[str]:
-    """In which the words of a query are read: the documents', and that of texts which do not say theirs."""
+    """Return the languages for analysing a query, including the default for untagged texts."""
     return {*languages(db), default}
 
 
 class IndexReader:
-    """What one query reads, in one snapshot: recent postings are read once."""
+    """One query's cached view of an index snapshot."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
         self._recent = recent.all_of(db)
         self._known: dict[int, PostingList] = {}
         self.forgotten = forgotten(db)
-        """Documents that are no more, of which there may still be postings."""
+        """Removed documents that may still have postings."""
 
     def list_of(self, stem: int) -> PostingList:
-        """Where the postings of a stem are; they are not read yet."""
+        """Locate a stem's postings without reading them."""
         if stem not in self._known:
             self.look_up((stem,))
         return self._known[stem]
@@ -262,23 +261,23 @@ class IndexReader:
 
     @property
     def read(self) -> int:
-        """How many postings of runs were read so far."""
+        """Number of postings read from runs so far."""
         return sum(one.read for one in self._known.values())
 
     def has_comments(self) -> bool:
         return self._db.execute("SELECT 1 FROM record WHERE kind = 'comment' LIMIT 1").fetchone() is not None
 
     def last_document(self) -> int:
-        """No posting is of a later one; -1 where there is none at all."""
+        """Return the highest document that may have postings, or -1."""
         [last] = self._db.execute("SELECT max(doc) FROM document").fetchone()
         return max(-1 if last is None else int(last), max(self.forgotten, default=-1))
 
     def frequency(self, stems: Iterable[int], *, public_only: bool) -> int:
-        """How many documents have at least one of the stems."""
+        """Count the documents with any of the stems."""
         lists = sorted(filter(len, map(self.list_of, stems)), key=len)
         if not lists:
             return 0
-        # The longest is counted, not read: only whether it has what the others have is looked up.
+        # Only probe the longest list for the others' documents, instead of reading it.
         longest = lists.pop()
         if not lists and not self.forgotten:
             return longest.public if public_only else len(longest)
@@ -291,14 +290,14 @@ class IndexReader:
         return (longest.public if public_only else len(longest)) - stale + len(others) - int(both.sum())
 
     def documents(self, stems: Iterable[int]) -> tuple[Words, Words]:
-        """The documents that have at least one of the stems: all, and those that are public."""
+        """Return all documents with any of the stems, and the public ones among them."""
         parts = [entries for stem in stems for entries in self.list_of(stem).entries()]
         gone = np.array(list(self.forgotten), np.uint32)
         every, public = (_documents(parts, public_only=only) for only in (False, True))
         return every[~are_among(every, gone)], public[~are_among(public, gone)]
 
     def counts(self, stems: Words) -> NDArray[np.int64]:
-        """How many documents have each of many stems, which ascend; those that are no more count still."""
+        """Count the documents of each sorted stem, including removed ones."""
         found = np.zeros(len(stems), np.int64)
         for part in self._recent:
             found += np.searchsorted(part.stems, stems, "right") - np.searchsorted(part.stems, stems)
@@ -308,7 +307,7 @@ class IndexReader:
 
 
 def _documents(parts: Sequence[Words], public_only: bool) -> Words:
-    """The documents of some entries, each once."""
+    """Return the entries' distinct documents."""
     if not parts:
         return np.zeros(0, np.uint32)
     entries = np.concatenate(parts)
@@ -316,19 +315,19 @@ def _documents(parts: Sequence[Words], public_only: bool) -> Words:
 
 
 def languages_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, str]:
-    """The language tags of documents."""
+    """Map documents to language tags."""
     return dict(select_in(db, "SELECT doc, lang FROM document WHERE doc IN", list(docs)))  # type: ignore[arg-type]
 
 
 def _clear(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
-    """What was a document before must not be found twice."""
+    """Remove earlier entries, so that no document is found twice."""
     for (doc,) in list(select_in(db, "SELECT doc FROM document WHERE doc IN", rowids)):
         remove_document(db, doc)  # type: ignore[arg-type]
     drop_stale(db, rowids)
 
 
 def drop_stale(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
-    """Take out what is left of earlier records with these numbers, which SQLite gives again."""
+    """Purge postings of deleted records whose rowids SQLite has reused."""
     stale = {doc for (doc,) in select_in(db, "SELECT doc FROM forgotten_document WHERE doc IN", rowids)}
     if stale:
         _drop(db, stale)  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""The postings of one stem, wherever they lie: read whole, or looked into for some documents alone."""
+"""One stem's postings across all runs, read whole or probed for single documents."""
 
 from __future__ import annotations
 
@@ -23,16 +23,18 @@ from pknd.storage.store.index.postings import (
 from pknd.storage.store.index.runs import PostingSpan
 
 BLOCK_POSTINGS = 1024
-"""What is read of a list at once, where not all of it is: a page of SQLite's."""
+"""Postings per partial read, which fill one SQLite page."""
 _LOOKS = 8
-"""To find a document's block in a list costs about as much as to read so many blocks in a row."""
+"""Cost of finding a document's block, in sequential block reads."""
 
 
 @dataclass(slots=True)
 class PostingList:
-    """Postings of documents that are no more are among them. `recent` has entries and length codes; `read`
-    counts the entries that were read of runs. Name and comment postings of other stems, which one number in
-    some hundreds has too, count in `len` and `public` alone."""
+    """A stem's postings, including those of removed documents.
+
+    `recent` has entries and length codes. `read` counts entries read from runs. Rare colliding name and
+    comment postings of other stems count only in `len` and `public`.
+    """
 
     db: sqlite3.Connection
     recent: Sequence[tuple[Words, Codes]]
@@ -49,31 +51,31 @@ class PostingList:
 
     @property
     def public(self) -> int:
-        """How many are of public documents; nothing is read for that."""
+        """Number of public postings, known without a read."""
         return sum(int(np.count_nonzero(are_public(entries))) for entries, _ in self.recent) + sum(
             place.public for place in self.places
         )
 
     def postings(self) -> Iterator[tuple[Words, Codes]]:
-        """All entries and length codes."""
+        """Yield all entries and length codes."""
         for entries, codes in self._postings():
             end = comments_begin(entries)
             yield entries[:end], codes[:end]
 
     def comments(self) -> Iterator[tuple[Words, Codes]]:
-        """The comment postings of the stem that has them under this number."""
+        """Yield the comment postings under this key."""
         for entries, codes in self._postings():
             begin, end = comments_begin(entries), names_begin(entries)
             yield entries[begin:end], codes[begin:end]
 
     def names(self) -> Iterator[tuple[Words, Codes]]:
-        """The name postings of the stem that has them under this number."""
+        """Yield the name postings under this key."""
         for entries, codes in self._postings():
             begin = names_begin(entries)
             yield entries[begin:], codes[begin:]
 
     def entries(self) -> Iterator[Words]:
-        """All entries, without the length codes."""
+        """Yield all entries without length codes."""
         for entries, _ in self.recent:
             yield entries[: comments_begin(entries)]
         for place in self.places:
@@ -87,7 +89,7 @@ class PostingList:
             yield place.read(self.db)
 
     def among(self, docs: Words) -> tuple[NDArray[np.bool_], Words]:
-        """Which of some documents have the stem, and the entries of those; `docs` ascend, each once."""
+        """Return a mask of the sorted, distinct `docs` that have the stem, and their entries."""
         held = np.zeros(len(docs), np.bool_)
         found = np.zeros(len(docs), np.uint32)
         if not len(docs):
@@ -113,10 +115,10 @@ class PostingList:
             return words_of(blob.read(4 * (place.end - place.start)))
 
     def _blocks(self, place: PostingSpan, docs: Words) -> list[Words]:
-        """The blocks that may have some of a few documents."""
+        """Read only the blocks that may hold the documents."""
         wanted: list[int] = first_entry(docs).tolist()
         found: list[Words] = []
-        # Parts of the list, and which of the documents may be in each.
+        # Ranges of the list, each with the range of documents that it may hold.
         left = [(place.start, place.end, 0, len(wanted))]
         with self.db.blobopen("posting", "entries", place.chunk, readonly=True) as blob:
 

@@ -1,14 +1,13 @@
-"""Postings as arrays: which documents have a stem, how often, how long they are (SPEC, On disk, Postings).
+"""Postings as arrays (SPEC, On disk, Postings).
 
-A posting is a stem (24 bits), an entry of 32 bits (document x 8 + public x 4 + frequency class), and the
-one-byte code of the document's length. So a posting can be scored without looking at its document.
+A posting has a stem (24 bits), a 32-bit entry (document x 8 + public x 4 + frequency class), and a one-byte
+length code. So it can be scored without reading its document.
 
-A **name posting** says that a document is called by a stem, in its title or a tag. It is kept under another
-number than the stem (`name_of`). The highest bit of its entry is set, so that no other posting is taken for
-one. In place of the frequency class it has a `Name` (`pkn_protocol.search.names`).
+A **name posting** marks a stem in a title or tag. It has a separate key (`name_of`), its entry's highest bit
+set, and a `pkn_protocol.search.names.Name` instead of the class.
 
-A **comment posting** says that a comment has a stem (`store.index.comments`). It has a number of its own
-too (`said_of`), and the second highest bit set.
+A **comment posting** marks a stem in a comment (`store.index.comments`). It has a separate key (`said_of`),
+and the second highest bit set.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ _SAID = 1 << 30
 MOST_DOCUMENT = (_SAID >> _DOC_SHIFT) - 1
 """Documents are rows of records; an entry has room for 134,217,727."""
 _NAME_BITS = 0x5A5A5A
-"""Any number serves: it keeps the names of documents apart from the long lists of the same words in texts."""
+"""An arbitrary mask that separates name postings from the long lists of the same words in texts."""
 _SAID_BITS = 0x3C3C3C
 """The same for comments."""
 _LITTLE = np.dtype("<u4")
@@ -44,8 +43,7 @@ _LITTLE = np.dtype("<u4")
 
 @value_class
 class IndexedTerms:
-    """What a document is found by: frequency class by stem, the length in stems, whether it is public, and
-    the stems that it is called by."""
+    """A document's frequency classes by stem, length in stems, visibility and name stems."""
 
     doc: int
     classes: Mapping[int, int]
@@ -84,10 +82,9 @@ class Sketched:
 
 
 def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries) -> Postings:
-    """The postings of documents by the place of their sketches; None: this one is left out.
+    """Build postings for documents in the order of their sketches, skipping None.
 
-    Raises:
-        ValueError: a document beyond what an entry can name.
+    Raises ValueError above MOST_DOCUMENT.
     """
     lows = np.array([0 if one is None else _low(one.doc, public=one.public) for one in documents], np.uint32)
     codes = np.array([0 if one is None else length_code(one.length) for one in documents], np.uint8)
@@ -103,7 +100,7 @@ def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries)
     extra = Postings(
         np.fromiter(chain.from_iterable(added), np.uint32), lows.repeat(counts), codes.repeat(counts)
     )
-    # Of a stem that is in both, or twice among the extra ones, the highest class is the last.
+    # Sorting puts the highest class of a repeated stem last.
     both = ordered(
         Postings(
             np.concatenate([found.stems, extra.stems]),
@@ -116,21 +113,17 @@ def postings_of_sketches(documents: Sequence[Sketched | None], decoded: Entries)
 
 
 def _low(doc: int, *, public: bool) -> int:
-    """What all entries of a document begin with."""
+    """Return the bits that a document's entries share."""
     if not 0 <= doc <= MOST_DOCUMENT:
         raise ValueError(f"document {doc} is beyond what postings can name")
     return doc << _DOC_SHIFT | (_PUBLIC if public else 0)
 
 
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
-    """The postings of documents.
-
-    Raises:
-        ValueError: a document beyond what an entry can name.
-    """
+    """Build the documents' postings. Raises ValueError above MOST_DOCUMENT."""
     stems: list[int] = []
     kinds: list[int] = []
-    # Of each document the text, then the names.
+    # Two values per document, for text and names.
     lows: list[int] = []
     sizes: list[int] = []
     for one in documents:
@@ -150,11 +143,7 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
-    """The postings of comments: their stems alone, without classes.
-
-    Raises:
-        ValueError: a row beyond what an entry can name.
-    """
+    """Build comment postings, which have no classes. Raises ValueError above MOST_DOCUMENT."""
     sizes = [len(one.classes) for one in comments]
     stems = np.array([said_of(stem) for one in comments for stem in one.classes], np.uint32)
     entries = np.array([_SAID | _low(one.doc, public=one.public) for one in comments], np.uint32)
@@ -163,9 +152,8 @@ def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
 
 
 def ordered(postings: Postings, *, in_runs: bool = False) -> Postings:
-    """The same, sorted; `in_runs`: it is a few sorted parts, which the stable way merges."""
-    # Stem, entry and code make one number of 64 bits: to sort numbers is a few times as quick as to find
-    # their order.
+    """Sort postings. `in_runs` selects the stable sort, which merges sorted parts quickly."""
+    # Pack stem, entry and code into 64 bits, since sort is several times as fast as argsort.
     keys = postings.stems.astype(np.uint64) << np.uint64(40)
     keys |= postings.entries.astype(np.uint64) << np.uint64(8)
     keys |= postings.codes
@@ -178,7 +166,7 @@ def ordered(postings: Postings, *, in_runs: bool = False) -> Postings:
 
 
 def joined(parts: Iterable[Postings]) -> Postings:
-    """All of several, each of which is sorted."""
+    """Merge sorted postings."""
     held = [part for part in parts if len(part)]
     if len(held) == 1:
         return held[0]
@@ -195,22 +183,22 @@ def joined(parts: Iterable[Postings]) -> Postings:
 
 
 def name_of(stem: int) -> int:
-    """The number under which it is kept which documents are called by a stem."""
+    """Return the key of a stem's name postings."""
     return stem ^ _NAME_BITS
 
 
 def said_of(stem: int) -> int:
-    """The number under which it is kept which comments have a stem."""
+    """Return the key of a stem's comment postings."""
     return stem ^ _SAID_BITS
 
 
 def names_begin(entries: Words) -> int:
-    """Where the name postings begin among the ascending entries of one number."""
+    """Return the index of the first name posting in one key's sorted entries."""
     return _begin(entries, _NAMED)
 
 
 def comments_begin(entries: Words) -> int:
-    """Where the comment postings begin, which stand between those of texts and of names."""
+    """Return the index of the first comment posting. These lie between text and name postings."""
     return _begin(entries, _SAID)
 
 
@@ -224,7 +212,7 @@ def _begin(entries: Words, flag: int) -> int:
 
 
 def keys_of(stems: Words, docs: Words) -> NDArray[np.uint64]:
-    """One number for each posting of a stem and a document."""
+    """Pack each (stem, document) into one number."""
     return stems.astype(np.uint64) << np.uint64(32) | docs
 
 
@@ -233,12 +221,12 @@ def documents_of(entries: Words) -> Words:
 
 
 def first_entry(docs: Words) -> Words:
-    """The least entry that a document can have."""
+    """Return each document's lowest possible entry."""
     return docs << np.uint32(_DOC_SHIFT)
 
 
 def least_entry(entries: Words) -> Words:
-    """The least that entries of the same documents and kind of posting can be."""
+    """Clear the public bit and class of entries."""
     return entries & ~np.uint32(_PUBLIC | CLASS_MASK)
 
 

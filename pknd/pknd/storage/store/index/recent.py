@@ -1,7 +1,6 @@
-"""Postings of the newest documents, before they are sorted into a run (SPEC, On disk, Postings).
+"""The newest postings, which are not in a run yet (SPEC, On disk, Postings).
 
-What is written together is one row. Small rows are joined, and when all hold enough documents they
-become a run. A query reads all of them.
+Each write is one row, and a query reads all rows. Small rows are merged, and enough postings become a run.
 """
 
 from __future__ import annotations
@@ -26,11 +25,11 @@ from pknd.storage.store.index.postings import (
 from pknd.storage.store.index.runs import write_run
 
 MOST_ROWS = 8
-"""Small rows are joined when there are so many: a query looks for each stem in each row."""
+"""This many small rows are merged, since a query searches each row for each stem."""
 _SMALL_POSTINGS = 16 * 1024
 """A larger row is not written again until it goes into a run."""
 MOST_POSTINGS = 128 * 1024
-"""Recent postings, some 2,000 documents: what a query can look through in a fraction of a millisecond."""
+"""Most recent postings. These are about 2,000 documents, searched in under a millisecond."""
 
 
 def put(db: sqlite3.Connection, postings: Postings) -> None:
@@ -49,7 +48,7 @@ def put(db: sqlite3.Connection, postings: Postings) -> None:
 
 
 def all_of(db: sqlite3.Connection) -> list[Postings]:
-    """Everything that is in no run yet."""
+    """Read all recent postings."""
     return [
         Postings(words_of(stems), words_of(entries), codes_of(codes))
         for stems, entries, codes in db.execute("SELECT stems, entries, codes FROM recent_posting")
@@ -69,13 +68,13 @@ def postings_in(parts: Sequence[Postings], stems: Sequence[int]) -> dict[int, li
 
 
 def drop_documents(db: sqlite3.Connection, docs: set[int]) -> None:
-    """Take the postings of documents out."""
+    """Delete the documents' postings."""
     gone = np.array(sorted(docs), np.uint32)
     _keep(db, lambda postings: ~are_among(postings.docs, gone))
 
 
 def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
-    """Take single postings out, which parallel arrays name."""
+    """Delete the postings named by parallel arrays."""
     gone = keys_of(stems, docs)
     _keep(db, lambda postings: ~are_among(keys_of(postings.stems, postings.docs), gone))
 

@@ -1,9 +1,8 @@
-"""Runs of postings: immutable, sorted, cut into chunks by stem, merged little by little (SPEC, On disk).
+"""Immutable sorted runs of postings, chunked by stem and merged incrementally (SPEC, On disk).
 
-The idea is that of log-structured merge trees (O'Neil and others, 1996): new postings are written as they
-come, and sorted into larger and larger runs when there is nothing else to do. A merge goes on stem by stem:
-what it has written into the new run it deletes from the old ones in the same transaction, so that at any
-moment each posting is in exactly one run and a query need not know that a merge is going on.
+As in a log-structured merge tree (O'Neil and others, 1996), new postings are written at once and merged into
+larger runs in idle time. Each step moves a range of stems in one transaction. So every posting is in exactly
+one run, and queries can ignore merges.
 """
 
 from __future__ import annotations
@@ -33,11 +32,11 @@ from pknd.storage.store.index.postings import (
 )
 
 CHUNK_POSTINGS = 8192
-"""In a chunk, more only where one stem has more: some 40 KiB, what a rare word costs to read at most."""
+"""Postings per chunk, unless one stem has more. These 40 KiB bound the cost of a rare word."""
 FAN_IN = 4
-"""So many runs of a level are merged into one of the next."""
+"""Runs of one level that merge into one of the next."""
 STEP_POSTINGS = 256 * 1024
-"""Merged in one transaction: some tens of milliseconds."""
+"""Postings merged per transaction, in tens of milliseconds."""
 _MOST_STEM = 1 << 24
 _WORD = struct.Struct("<I")
 
@@ -52,7 +51,7 @@ class _Chunk:
 
 
 def write_run(db: sqlite3.Connection, postings: Postings, *, level: int) -> int:
-    """A new run of sorted postings; its number."""
+    """Write sorted postings as a run, and return its number."""
     number = _new_run(db, level)
     _write_chunks(db, number, postings)
     return number
@@ -63,7 +62,7 @@ def runs(db: sqlite3.Connection) -> list[int]:
 
 
 class PostingSpan(NamedTuple):
-    """Where the postings of one stem lie in a chunk, and how many of them are of public documents."""
+    """The range of one stem's postings in a chunk, with the count of public ones."""
 
     chunk: int
     start: int
@@ -71,7 +70,7 @@ class PostingSpan(NamedTuple):
     public: int
 
     def read(self, db: sqlite3.Connection) -> tuple[Words, Codes]:
-        """The entries and length codes; of the chunk only this part is read."""
+        """Read only this range's entries and length codes."""
         with db.blobopen("posting", "entries", self.chunk, readonly=True) as blob:
             blob.seek(4 * self.start)
             entries = words_of(blob.read(4 * (self.end - self.start)))
@@ -82,7 +81,7 @@ class PostingSpan(NamedTuple):
 
 
 def places_of(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[PostingSpan]]:
-    """Find where the postings of some stems lie in all runs. They themselves are not read."""
+    """Locate the stems' postings in all runs, without reading them."""
     found: dict[int, list[PostingSpan]] = {}
     for stem, chunk, held, ends, publics in db.execute(
         "SELECT stem.value, chunk.rowid, stems, ends, publics FROM json_each(?) AS stem"
@@ -102,7 +101,7 @@ def places_of(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[Po
 
 
 def counts_of(db: sqlite3.Connection, run: int, stems: Words) -> NDArray[np.int64]:
-    """How many postings a run has of each of many stems, which ascend: each chunk is looked at once."""
+    """Count a run's postings for each sorted stem, reading each chunk once."""
     found = np.zeros(len(stems), np.int64)
     place = 0
     while place < len(stems):
@@ -126,7 +125,7 @@ def is_merge_due(db: sqlite3.Connection) -> bool:
 
 
 def merge_some(db: sqlite3.Connection, forgotten: Collection[int]) -> None:
-    """Go on with a merge, or begin one where a level is crowded; what is forgotten is left out."""
+    """Continue a merge, or start one at a full level, omitting removed documents."""
     merging, crowded = _merging(db), _crowded_level(db)
     if merging is None and crowded is None:
         return
@@ -144,7 +143,7 @@ def merge_some(db: sqlite3.Connection, forgotten: Collection[int]) -> None:
 
 
 def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
-    """Take the postings of documents out of all runs: one pass over all chunks, however many they are."""
+    """Delete any number of documents from all runs, in one pass over the chunks."""
     gone = np.array(sorted(docs), np.uint32)
     for chunk in _chunks(db, "1", ()):
         postings = _read(db, chunk)
@@ -152,7 +151,7 @@ def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
 
 
 def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
-    """Take single postings out of all runs, which parallel arrays name; only their chunks are read."""
+    """Delete the postings named by parallel arrays, reading only their chunks."""
     gone, ordered = keys_of(stems, docs), np.sort(stems)
     for chunk in _chunks(db, "1", ()):
         at = int(np.searchsorted(ordered, chunk.first))
@@ -173,7 +172,7 @@ def _new_run(db: sqlite3.Connection, level: int) -> int:
 
 
 def _merging(db: sqlite3.Connection) -> tuple[int, int] | None:
-    """The lowest level that is being merged, and into which run."""
+    """Return the lowest merging level and its target run."""
     row = db.execute(
         "SELECT level, target FROM posting_run WHERE target IS NOT NULL ORDER BY level LIMIT 1"
     ).fetchone()
@@ -205,7 +204,7 @@ def _merge_step(db: sqlite3.Connection, target: int, forgotten: Collection[int])
 
 
 def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int]:
-    """The chunks that a step begins with, and the stem at which it ends."""
+    """Return the next step's chunks, and the stem at which it ends."""
     taken: list[_Chunk] = []
     size = 0
     for chunk in _chunks(db, "run IN (SELECT run FROM posting_run WHERE target = ?)", (target,)):
@@ -235,7 +234,7 @@ def _read(db: sqlite3.Connection, chunk: _Chunk) -> Postings:
 def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
     if not len(postings):
         return
-    # Where stems begin; a chunk ends at the first beginning after its size is reached.
+    # A chunk ends at the first stem boundary after it is full.
     begins = _begins(postings.stems)
     wanted = np.arange(CHUNK_POSTINGS, len(postings), CHUNK_POSTINGS)
     cuts = distinct(begins[np.minimum(np.searchsorted(begins, wanted), len(begins) - 1)])
@@ -245,7 +244,7 @@ def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
 
 
 def _begins(stems: Words) -> NDArray[np.intp]:
-    """Where stems begin in ascending ones."""
+    """Return the first index of each sorted stem."""
     return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MOST_STEM)))
 
 

@@ -1,9 +1,8 @@
-"""The best documents for a query, from the postings alone (SPEC, Search, The text score).
+"""Top-k retrieval from the postings alone (SPEC, Search, The text score).
 
-The postings of a query's words are added up in one array of numbers, rarest words first, until what the words
-that are left could add at most is less than what the best documents have already (MaxScore: Turtle and Flood,
-1995). Then no other document can come among these, and of the frequent words that are left it is only looked
-up whether those few have them. It is exact: where more documents are asked for, more words are added up.
+This is MaxScore (Turtle and Flood, 1995). Scores accumulate in one array, rarest words first, until the
+remaining words could not lift a new document to the top. Those frequent words are then looked up only for the
+candidates. The result is exact, since asking for more documents accumulates more words.
 """
 
 from __future__ import annotations
@@ -34,18 +33,18 @@ _LAST_CODE = (1 << _CODE_BITS) - 1
 _FIRST_ASKED = 64
 _GROWTH = 8
 _LOOK = 8
-"""To look up a document costs about as much as to add up so many postings …"""
+"""Cost of looking up one document, in accumulated postings."""
 _CHECK = 2
-"""… to find out whether it has to be, so many …"""
+"""Cost of checking whether a document is a candidate."""
 _SHORT = 8192
-"""… and to do either at all, so many."""
+"""Fixed cost of either step."""
 _ROUNDING = 1e-9
-"""Sums of bounds may be less exact than scores by so much, relatively."""
+"""Relative margin for rounding errors in the bounds."""
 
 
 @value_class
 class _Found:
-    """Of a term: documents, each once, and for each its class and length code in one number."""
+    """A term's distinct documents, each with class and length code packed in one number."""
 
     docs: Words
     kinds: NDArray[np.intp]
@@ -53,8 +52,7 @@ class _Found:
 
 @value_class
 class _Planned:
-    """A term's stems, its weight, what that makes of a posting by class and length code, and how many
-    postings it has."""
+    """A term's stems, weight, gain by class and length code, and number of postings."""
 
     stems: frozenset[int]
     weight: float
@@ -74,8 +72,10 @@ class _Candidates:
         return _Candidates(self.docs[kept], self.codes[kept], self.scores[kept])
 
     def that_can_be_among(self, wanted: int, rest: float) -> _Candidates | None:
-        """Those that can be among so many best, if no score grows by more than the rest; None where others
-        can be among them too."""
+        """Return those that can reach the top `wanted` by gaining at most `rest`.
+
+        Return None if other documents could too.
+        """
         better = self.scores[self.scores > rest]
         if len(better) < wanted:
             return None
@@ -85,9 +85,9 @@ class _Candidates:
 
 
 class Matches:
-    """The documents that match a query by their summaries, best first, as many as are asked for.
+    """Lazy iterator over the documents that match a query, best first.
 
-    `index`: where the same snapshot was read from before.
+    Pass `index` to reuse a reader of the same snapshot.
     """
 
     def __init__(
@@ -102,12 +102,12 @@ class Matches:
         self._query = query
         self._index.look_up(query.stems)
         self._plan = self._planned(statistics)
-        # What the terms from each place on can add to a score at most.
+        # Upper bounds of the terms from each position on.
         most = [float(one.gains.max()) for one in self._plan]
         self._rest = [sum(most[place:]) * (1 + _ROUNDING) for place in range(len(most) + 1)]
         sizes = [one.postings for one in self._plan]
         self._left = [sum(sizes[place:]) for place in range(len(sizes) + 1)]
-        # Written at once: untouched memory would cost a fault for the first look at each page, and another.
+        # Fill it now, since untouched pages would fault on the first read and again on the write.
         self._scores: Scores = np.full(self._index.last_document() + 1, 0.0)
         self._added = 0
         self._touched: list[Words] = []
@@ -117,10 +117,10 @@ class Matches:
         self._leave_out()
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
-        """(document, text score) by falling score, equal ones by number."""
+        """Yield (document, text score), best first, ties by number."""
         given, wanted = 0, _FIRST_ASKED
         if self._query.quoted:
-            # All words must be there: what one of them says, no other can make up for.
+            # Phrase words are required, so score bounds cannot prune.
             self._add_all()
             self._require()
         while True:
@@ -132,7 +132,7 @@ class Matches:
             wanted *= _GROWTH
 
     def _planned(self, statistics: Statistics) -> list[_Planned]:
-        """The terms by what they can add at most; one that was typed twice counts twice."""
+        """Order the terms by their largest gain. A repeated term counts twice."""
         weights: dict[frozenset[int], float] = defaultdict(float)
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
@@ -144,7 +144,7 @@ class Matches:
         ]
 
     def _best(self, wanted: int) -> list[tuple[int, float]]:
-        """So many of the best with all that equal the last, in order; less where there are no more."""
+        """Return up to `wanted` best documents in order, plus ties with the last."""
         found = self._candidates(wanted)
         for place in range(self._added, len(self._plan)):
             found = self._looked_up(found, place)
@@ -153,7 +153,7 @@ class Matches:
         return _ordered(found, wanted)
 
     def _candidates(self, wanted: int) -> _Candidates:
-        """Those that can be among so many best; of the words that are left none brings another."""
+        """Accumulate terms until the rest cannot bring a new document to the top."""
         while self._added < len(self._plan):
             left, touched = self._left[self._added], sum(map(len, self._touched))
             if wanted <= touched and _SHORT + _CHECK * touched < left:
@@ -172,10 +172,10 @@ class Matches:
 
     def _add(self, one: _Planned) -> None:
         found = self._find(one.stems)
-        # NumPy's own kind of index, made once for both ways.
+        # Convert to NumPy's index type once for both uses.
         places = found.docs.astype(np.intp)
         before = self._scores[places]
-        # Each document occurs once in a term, so that plain addition by index is right.
+        # A term lists each document once, so indexed addition is safe.
         self._scores[places] = before + one.gains[found.kinds]
         new = before == 0.0
         self._touched.append(found.docs[new])
@@ -187,7 +187,7 @@ class Matches:
         self._added = len(self._plan)
 
     def _looked_up(self, found: _Candidates, place: int) -> _Candidates:
-        """The same with what a term adds that has not been added up."""
+        """Add a term's gain to the candidates by lookup."""
         one = self._plan[place]
         kinds = np.full(len(found.docs), -1, np.intp)
         for stem in one.stems:
@@ -199,8 +199,7 @@ class Matches:
         return replace(found, scores=scores)
 
     def _begin_with_names(self) -> None:
-        """What is called by words of the question has a score before its text is looked at
-        (`pkn_protocol.search.names.name_score`)."""
+        """Start from the scores of name matches (`pkn_protocol.search.names.name_score`)."""
         terms = self._query.terms
         telling = {terms[place].stems: terms[place].word for place in naming_terms(terms)}
         plan = [one for one in self._plan if one.stems in telling]
@@ -225,12 +224,12 @@ class Matches:
         self._codes.append((kinds & _LAST_CODE).astype(np.uint8))
 
     def _called(self, stems: frozenset[int]) -> _Found:
-        """The documents that are called by a word."""
+        """Find the documents with a word in their name."""
         lists = [one for stem in stems if (one := self._index.list_of(name_of(stem)))]
         return _found([held for one in lists for held in one.names()], once=len(lists) == 1)
 
     def _leave_out(self) -> None:
-        """What was excluded, or is no more, comes to no score."""
+        """Rule out excluded and removed documents."""
         if not (self._query.excluded or self._index.forgotten):
             return
         for term in self._query.excluded:
@@ -243,7 +242,7 @@ class Matches:
             self._touched, self._codes = [called.docs[kept]], [called.codes[kept]]
 
     def _require(self) -> None:
-        """Only what has all the words of phrases is left."""
+        """Keep only documents with all phrase words."""
         whole = self._so_far()
         kept = np.ones(len(whole.docs), np.bool_)
         for term in self._query.quoted:
@@ -252,7 +251,7 @@ class Matches:
             lacking = whole.docs[kept & ~held[whole.docs]]
             stop = stop_languages(term.word)
             if stop and len(lacking):
-                # No sketch has stop words: only of a text in another language it is said that it lacks this.
+                # Sketches omit stop words, so only texts in other languages can fail this test.
                 langs = languages_of(self._db, [int(doc) for doc in lacking])
                 lacking = np.array(
                     [doc for doc, lang in langs.items() if primary(lang) not in stop], np.uint32
@@ -266,7 +265,7 @@ class Matches:
 
 
 def _found(parts: Sequence[tuple[Words, Codes]], *, once: bool = False) -> _Found:
-    """The documents of some postings, each once; `once`: they are in no other way."""
+    """Return the postings' distinct documents. `once` promises no duplicates."""
     parts = [part for part in parts if len(part[0])]
     if not parts:
         return _Found(np.zeros(0, np.uint32), np.zeros(0, np.intp))
@@ -276,7 +275,7 @@ def _found(parts: Sequence[tuple[Words, Codes]], *, once: bool = False) -> _Foun
     kinds = classes_of(entries).astype(np.intp) << _CODE_BITS | codes
     if once or len(parts) == 1:
         return _Found(docs, kinds)
-    # One word is scored once, by the best of its stems: of equal documents the highest class comes last.
+    # Score a word once, by its best stem. Sorting puts a document's highest class last.
     order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | kinds.astype(np.uint64))
     docs, kinds = docs[order], kinds[order]
     last = np.append(docs[1:] != docs[:-1], True)
@@ -284,7 +283,7 @@ def _found(parts: Sequence[tuple[Words, Codes]], *, once: bool = False) -> _Foun
 
 
 def _whole_words(found: Sequence[_Found], words: Sequence[str]) -> list[_Found]:
-    """Of several terms with one word, which is a run of a script without spaces, what is called by all."""
+    """Keep only names that match all terms of a word in a script without spaces."""
     whole = []
     for one, word in zip(found, words, strict=True):
         others = [other for other, its in zip(found, words, strict=True) if its == word and other is not one]
@@ -296,14 +295,14 @@ def _whole_words(found: Sequence[_Found], words: Sequence[str]) -> list[_Found]:
 
 
 def _kth(scores: Scores, wanted: int) -> float:
-    """The least of so many greatest; of less than that, less than any."""
+    """Return the k-th largest score, or -inf if there are fewer."""
     if len(scores) < wanted:
         return -np.inf
     return float(np.partition(scores, len(scores) - wanted)[len(scores) - wanted])
 
 
 def _ordered(found: _Candidates, wanted: int) -> list[tuple[int, float]]:
-    """The best, at least so many, with all that equal the last."""
+    """Sort the best `wanted`, plus ties with the last."""
     docs, scores = found.docs, found.scores
     [kept] = (scores >= _kth(scores, wanted)).nonzero()
     docs, scores = docs[kept], scores[kept]
@@ -313,7 +312,7 @@ def _ordered(found: _Candidates, wanted: int) -> list[tuple[int, float]]:
 
 @lru_cache(maxsize=16)
 def _gains(mean_length: float) -> Scores:
-    """What a posting adds at weight 1, by class and length code: BM25's saturated frequency."""
+    """Return BM25's saturated frequency for each class and length code."""
     norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
     gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])
     gains.flags.writeable = False

@@ -1,5 +1,4 @@
-"""Doubt about authors: after one sketch that is not that of its text, none of the author's sketches
-counts."""
+"""Distrust of all sketches by an author, once one contradicts its text."""
 
 from __future__ import annotations
 

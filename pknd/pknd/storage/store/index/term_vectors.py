@@ -21,7 +21,7 @@ def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Sketch | None]]) -> N
 def vector_of(db: sqlite3.Connection, held: Held) -> TermVector | None:
     """Read the vector of a record's text; None until the index has read that text."""
     row = db.execute(
-        # The record may be from an earlier snapshot, and SQLite gives its row to another.
+        # The record may be from an earlier snapshot, and SQLite reuses rowids.
         "SELECT length, tokens, stems, sizes FROM term_vector JOIN record ON record.rowid = doc"
         " WHERE doc = ? AND +id = ?",
         (held.rowid, held.record.id),

@@ -9,7 +9,7 @@ from pknd.base.threads import from_any_thread
 
 
 class UnreadFeed:
-    """Says after a commit that there is something to read. `after_commit` belongs to the writer's thread."""
+    """Notifier of commits that leave unread texts. `after_commit` runs in the writer's thread."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection

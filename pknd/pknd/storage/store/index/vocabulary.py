@@ -1,6 +1,6 @@
-"""The words of each document, to find those that begin in some way: the index itself has only hashes.
+"""Word lists for prefix search, since the index has only hashes.
 
-They are in clear text in the home, as the texts are. The words of a document go with it.
+Like the texts, they are stored unencrypted. Each is deleted with its document.
 """
 
 from __future__ import annotations
@@ -17,20 +17,19 @@ from pkn_protocol.text.vocabulary import listed_form, listed_words
 from pknd.storage.store.rows import insert_rows
 
 MOST_WORDS = 200
-"""Of the words that begin in one way those are looked for that most documents have."""
+"""A prefix expands to this many of its most frequent words."""
 _MOST_READ = 10_000
-"""Documents whose words are read for that, the newest first."""
+"""Newest documents scanned to expand a prefix."""
 
 
 def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
-    """List the words of documents, given as (number, record, `IndexedText.words`), with those of title,
-    tags and file name."""
+    """Store the words of each (number, record, `IndexedText.words`), with title, tags and file name."""
     rows = [(doc, _listed(record, words)) for doc, record, words in documents]
     insert_rows(db, "INSERT OR REPLACE INTO document_words (doc, words)", 2, rows)
 
 
 def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collection[str]) -> set[int]:
-    """The stems of the words that begin so, in the languages at hand."""
+    """Return the stems of the words with a prefix, in the given languages."""
     sought = "\n" + listed_form(beginning)
     word = re.compile(re.escape(sought) + "[^\n]*")
     counts: Counter[str] = Counter()
