@@ -133,9 +133,9 @@ def run_widening(
     try:
         return run_work(app, route, request, what)
     except Failure as failure:
-        if not request.widen or "unknown key 'widen'" not in failure.message:
+        if request.widen is None or "unknown key 'widen'" not in failure.message:
             raise
-    return run_widening(app, route, replace(request, widen=False), what)
+    return run_widening(app, route, replace(request, widen=None), what)
 
 
 def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:

@@ -36,7 +36,7 @@ class FollowRequest:
     path: str
     audience: str | None = None
     rest_s: float | None = None
-    widen: bool = False
+    widen: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ class ImportRequest:
     retracted since it was imported. `everything`: also files that an import leaves out (secrets, caches, what
     ignore files name); `also` names those of them to take where it is not everything. Without `audience` a
     file that was imported keeps its item's. `keep_metadata`: as in PublishRequest. `widen`: the user's yes to
-    more readers than files had."""
+    more readers than files had. If it is null, as from earlier clients, an `audience` counts as that yes."""
 
     paths: tuple[str, ...]
     audience: str | None = None
@@ -25,7 +25,7 @@ class ImportRequest:
     everything: bool = False
     also: tuple[str, ...] = ()
     keep_metadata: bool = False
-    widen: bool = False
+    widen: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,6 +23,8 @@ from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
 """A cutting of anything else is a note."""
+_WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
+"""Its `cut` has no --yes."""
 
 
 def capture_cutting(held: Held, request: CutRequest) -> Captured:
@@ -68,7 +70,7 @@ def cutting_draft(
     """
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body
-    check_widening(people, "this text", was, audience, confirmed=request.widen)
+    check_widening(people, "this text", was, audience, confirmed=request.widen, or_else=_WITHOUT_YES)
     if isinstance(item, Item) and not widens(was, audience, people):
         captured = replace(captured, title=captured.title or item.title, tags=captured.tags or item.tags)
     else:

@@ -30,7 +30,7 @@ from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_item, find_record
 from pknd.library.authoring.web_pages import entry_page
-from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -171,7 +171,8 @@ class Remarks:
             lambda db: is_feed_entry(db, held)
         ):
             return await self._share_entry(held, item, request.audience, note)
-        if held.record.audience is not None:
+        # A share lets its readers fetch the item from anybody.
+        if widens(held.record.audience or PUBLIC, PUBLIC):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{_called(held)} is sealed for its author's readers, so it cannot be shared",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import NamedCircle, name_in
@@ -47,17 +47,19 @@ def at_most(audience: str, allowed: Collection[str]) -> str:
     return audience
 
 
-def check_widening(people: PeopleView, what: str, had: str, now: str, *, confirmed: bool) -> None:
+def check_widening(
+    people: PeopleView, what: str, had: str, now: str, *, confirmed: bool, or_else: str = ""
+) -> None:
     """Refuse to give `what` more readers than it had, unless the user has confirmed that.
 
     Raises:
-        DomainError: it needs a yes.
+        DomainError: it needs a yes. Its hint begins with `or_else`.
     """
     if not confirmed and widens(had, now, people):
         raise DomainError(
             ErrorCode.WIDENS,
             f"{what} is for {readers_in_words(people, had)}, and would go to {readers_in_words(people, now)}",
-            NextStep(Step.CONFIRM_READERS),
+            Notice(or_else, NextStep(Step.CONFIRM_READERS)),
         )
 
 

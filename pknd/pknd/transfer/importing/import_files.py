@@ -102,6 +102,9 @@ class Importer:
                 raise DomainError(ErrorCode.BAD_REQUEST, f"the path {str(path)!r} is not absolute")
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._publisher.people, request.audience))
+            if request.widen is None and chosen is None:
+                # Earlier clients ask the user themselves, and do not send the answer.
+                request = replace(request, widen=True)
         request = await asyncio.to_thread(_respelled, request)
         unfolded, pool, summary = Unfolded(), AnalysisPool(), None
         try:

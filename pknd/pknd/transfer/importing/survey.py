@@ -96,7 +96,7 @@ class Survey:
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
     keeps: bool = False
-    widen: bool = False
+    widen: bool | None = None
     saved: SavedFiles | None = None
     retracted: Fingerprints[bool] | None = None
     """Texts of retracted files; None if the user wants those files again."""
@@ -180,7 +180,7 @@ class Survey:
             captured.audience_reason,
             keeps=self.keeps,
             saved=None if self.saved is None else self.saved.limit(db, captured, source),
-            widen=self.widen,
+            widen=bool(self.widen),
             people=self.people,
         )
         return self._readers.setdefault(readers, readers)

@@ -31,7 +31,8 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
             check_widening(people, path, now, wanted, confirmed=False)
         has, lacks = readers_in_words(people, now), readers_in_words(people, wanted)
         text = f"it is for {has}, and has not gone to {lacks}"
-        step = _import_for(path, wanted, people) if survey.keeps else NextStep(Step.CONFIRM_READERS)
+        # Neither a followed folder nor an earlier client can repeat its request with a yes.
+        step = _import_for(path, wanted, people) if survey.widen is None else NextStep(Step.CONFIRM_READERS)
         notes.append(FileNote(path, Notice(text, step)))
     return notes
 
