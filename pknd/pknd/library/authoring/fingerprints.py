@@ -14,51 +14,54 @@ _T = TypeVar("_T")
 _WORD = re.compile(r"\w+")
 _PHRASE_WORDS = 3
 """Texts in one language share many words, but few phrases."""
+_HASHED_WORDS = 4
+"""Longer, since a phrase of three words could be guessed from its hash."""
 _READ_CHARS = 20_000
 _SAMPLES = 32
 _HASH_MASK = (1 << 20) - 1
 """So short that countless phrases have each hash."""
-_LEAST_SHARE = 0.7
+_LEAST_SHARE = 0.65
 _ADDED_PHRASES = 20
 """A text may double, and gain so many phrases. Beyond that the earlier text was only its template."""
 
 
-def phrases(text: str) -> list[str]:
-    """List all runs of three words."""
+def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:
+    """List all runs of so many words."""
     words = _WORD.findall(text.casefold())
-    return [" ".join(words[at : at + _PHRASE_WORDS]) for at in range(len(words) - _PHRASE_WORDS + 1)]
+    return [" ".join(words[at : at + length]) for at in range(len(words) - length + 1)]
 
 
 def fingerprint(text: str) -> bytes:
-    """Pack the number of a text's phrases and the smallest of their hashes (MinHash)."""
+    """Pack the number of a text's phrases and the smallest hashes of some (MinHash)."""
     hashes = _hashes(text)
-    sample = heapq.nsmallest(_SAMPLES, hashes)
-    return struct.pack(f">{len(sample) + 1}I", len(hashes), *sample)
+    # Phrases that overlap would give a short text back word by word, with a dictionary.
+    sample = heapq.nsmallest(_SAMPLES, set(hashes[::_HASHED_WORDS]))
+    return struct.pack(f">{len(sample) + 1}I", len(set(hashes)), *sample)
 
 
-def _hashes(text: str) -> set[int]:
-    return {zlib.crc32(one.encode()) & _HASH_MASK for one in phrases(text[:_READ_CHARS])}
+def _hashes(text: str) -> list[int]:
+    return [zlib.crc32(one.encode()) & _HASH_MASK for one in phrases(text[:_READ_CHARS], _HASHED_WORDS)]
 
 
 class Fingerprints(Generic[_T]):
     """Index of fingerprints, each with a value."""
 
     def __init__(self, known: Iterable[tuple[bytes, _T]]) -> None:
-        self._texts: list[tuple[int, _T]] = []
+        self._texts: list[tuple[int, int, _T]] = []
         self._having: dict[int, list[int]] = {}
         for packed, value in known:
             size, *sample = struct.unpack(f">{len(packed) // 4}I", packed)
             for one in sample:
                 self._having.setdefault(one, []).append(len(self._texts))
-            self._texts.append((size, value))
+            self._texts.append((size, len(sample), value))
 
     def matching(self, text: str | None) -> list[_T]:
         """Find the values of the texts that this one mostly consists of."""
         if not text or not self._having:
             return []
-        hashes, found = _hashes(text), []
+        hashes, found = set(_hashes(text)), []
         for number, hits in Counter(at for one in hashes for at in self._having.get(one, ())).items():
-            size, value = self._texts[number]
-            if hits >= _LEAST_SHARE * min(size, _SAMPLES) and len(hashes) <= 2 * size + _ADDED_PHRASES:
+            size, samples, value = self._texts[number]
+            if hits >= _LEAST_SHARE * samples and len(hashes) <= 2 * size + _ADDED_PHRASES:
                 found.append(value)
         return found
