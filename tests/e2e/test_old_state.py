@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import aiohttp
 import pytest
 
+from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.folders import PAUSED, FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
+from pkn_protocol.control.remarks import CommentRequest
 from pknd.base.errors import DomainError
 from pknd.social.people.recovery_writer import is_written
 from pknd.storage.home import Home
@@ -22,6 +26,7 @@ from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
 from tests.support.page import Browser
+from tests.support.sharing import rows
 from tests.support.titles import titles
 
 YEAR_MS = 365 * 86_400_000
@@ -182,3 +187,47 @@ def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Pat
         assert anna.pkn("status", "--review")["waiting"]
         assert not anna.pkn("status", "--review", "--yes")["waiting"]
         assert "--review" not in anna.run("status").stdout
+
+
+def test_a_first_start_without_a_name_is_no_recovery(tmp_path: Path) -> None:
+    anna = Node("Anna", tmp_path)
+    for _ in range(2):
+        words = ["--home", str(anna.home), "--listen", "127.0.0.1:0", "--no-mdns"]
+        program = Path(sys.executable).with_name("pknd")
+        done = subprocess.run([program, *words], capture_output=True, text=True, timeout=40, check=False)
+        assert "no name is set yet" in done.stderr
+    with running(anna):
+        assert not anna.pkn("status", "--review")["waiting"]
+
+
+async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    laptop, relayed = another_machine(anna), "SELECT 1 FROM record WHERE kind = 'relayed'"
+    async with chiara.running() as c:
+        chiara.listen = f"127.0.0.1:{c.network.port}"
+        from_chiara = (await c.invitations.invite(InviteRequest())).invitation
+    async with bruno.running() as b:
+        async with anna.running() as a:
+            anna.listen = f"127.0.0.1:{a.network.port}"
+            await befriend(anna, bruno)
+            item = await write(anna, "Sealed", "trusted")
+            await until_read(bruno, "Sealed")
+            assert (await a.joins.join(JoinRequest(from_chiara))).state is JoinState.TRYING
+            for_laptop = (await a.device_invitations.invite_device(InviteDeviceRequest())).invitation
+            await back_up(anna)
+        go_back(anna)
+        async with chiara.running(), anna.running() as a:
+            await b.remarks.comment(item, CommentRequest("Good."))
+            await meet(anna, bruno)
+            await until(
+                "the comment", lambda: bool(rows(anna, "SELECT 1 FROM record WHERE kind = 'comment'"))
+            )
+            with pytest.raises(DomainError):
+                await join(laptop, anna, for_laptop)
+            assert {"remarks", "join", "invitation"} <= {
+                one.kind for one in (await a.review.review()).entries
+            }
+            assert not rows(anna, relayed) and not opinions(chiara)
+            await a.review.resume()
+            await until("the comment and the join", lambda: bool(rows(bruno, relayed) and opinions(chiara)))
+            await join(laptop, anna, for_laptop)

@@ -48,9 +48,6 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     if get_setting(db, OWN_STATE) is None and own_recovery_records(db, keys.author):
         # They are older than this database, which was made anew from parts of another one.
         begin_recovery(db, now)
-    block = device_block(db, keys.device)
-    if block is not None and folder.is_dir():
-        keep_device_record(folder, block)
     held = current(db, keys.author, "profile")
     known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
     if name is None and known is None and recovery_progress(db) is None:
@@ -71,6 +68,10 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
         )
         ingest(db, record, now=now)
         written.append(record)
+    # Last: after a refused start this file would look like the rest of a lost database.
+    block = device_block(db, keys.device)
+    if block is not None and folder.is_dir():
+        keep_device_record(folder, block)
     return written
 
 

@@ -30,8 +30,9 @@ from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_hom
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
 from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, seed_of_words
-from pknd.storage.store.engine.database import DATABASE_NAME
+from pknd.storage.store.engine.database import DATABASE_NAME, open_reader, owner_of
 from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
+from pknd.storage.store.sources.source_files import copy_retracted
 
 _FILE = 1
 _MOST_PASSPHRASE_WORDS = RECOVERY_WORDS // 2
@@ -94,6 +95,7 @@ def restore(
             )
             items = _take_in_files(unpacked, header)
             trusted = _pause_sharing(unpacked, header, now)
+            _keep_retracted(home, unpacked, header)
             _sync_all(unpacked)
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
@@ -202,6 +204,19 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
         note_rollback(db, Rollback(RESTORE, header.time, now))
         people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
         return tuple(petname or did_key(author) for petname, author in people)
+
+
+def _keep_retracted(home: Home, folder: Path, header: Header) -> None:
+    """Take over which files the replaced home has retracted, or they would look new."""
+    # Damage is a usual reason for a restore. The review warns of such files in any case.
+    with contextlib.suppress(sqlite3.DatabaseError):
+        if home.database.exists() and owner_of(home.database) == header.author:
+            with (
+                contextlib.closing(open_reader(home.database)) as old,
+                contextlib.closing(sqlite3.connect(folder / DATABASE_NAME)) as new,
+                new,
+            ):
+                copy_retracted(old, new)
 
 
 def _block_name(cid: bytes) -> str:

@@ -110,6 +110,8 @@ class Folders:
             try:
                 files = await one.planned()
                 note = "; it is away, so its files cannot be listed" if files is None else ""
+                if files:
+                    note = "; look for files that you retracted since, which may be listed as new"
             except DomainError as error:
                 files, note = None, f"; its files cannot be listed: {error.message}"
             entries.append(ReviewEntry("folder", path, f"{path}, to {audience}{note}", files or ()))

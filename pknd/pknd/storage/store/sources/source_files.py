@@ -206,6 +206,12 @@ def retracted_texts(db: sqlite3.Connection) -> list[bytes]:
     return [value for _, value in settings_below(db, _RETRACTED) if value]
 
 
+def copy_retracted(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+    """Let another database know which files were retracted."""
+    for digits, value in settings_below(source, _RETRACTED):
+        put_setting(target, _RETRACTED + digits, value)
+
+
 def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
     return _sources(db, "item = ?", item)
 
