@@ -7,6 +7,8 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, record_cid
@@ -15,10 +17,10 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.agreement import MOST_REFUSED
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
 from pknd.storage.store.records.ingest import ingest
-from tests.support.inside import Inside, until
-from tests.support.machines import key, meet
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import befriend, key, meet
 from tests.support.people import NOW, Person
-from tests.support.sharing import keep_up, note, rows, until_titles
+from tests.support.sharing import DAY, keep_up, note, rows, until_titles
 from tests.support.titles import titles
 
 
@@ -130,3 +132,27 @@ async def test_a_former_friends_flood_displaces_none_of_his_earlier_work(tmp_pat
         await a.network.sync.take_packed(flood, bruno.author)
         assert held(anna, bruno.author)["note"] <= 2 * 2**20
         assert rows(anna, "SELECT 1 FROM record WHERE id = ?", early.id)
+
+
+@pytest.mark.parametrize("days", [0, 31, 366])
+async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: int) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    async with anna.running() as a, bruno.running() as b:
+
+        async def is_told() -> bool:
+            alerts = (await a.report.status()).alerts
+            return any(one.code == "share-full" and "Bruno" in one.text for one in alerts)
+
+        await anna.config.set("max_disk", "16MiB")
+        for _ in range(2 * SMALL_CAP_BYTES // 12_000):
+            item, padding = record_cid(os.urandom(32)), os.urandom(12_000)
+            await b.publisher.write_record("retraction", Retraction(), item=item, extra={"padding": padding})
+        await befriend(anna, bruno)
+        await until_so("the alert", is_told, True)
+        await note(bruno, "Late", "public")
+        anna.offset = bruno.offset = days * DAY
+        if not days:
+            await anna.config.unset("max_disk")
+        await a.sync.people_changed()
+        await until_titles({"Late"}, anna)
+        await until_so("the alert to follow", is_told, bool(days))

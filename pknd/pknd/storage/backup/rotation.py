@@ -59,6 +59,8 @@ def add_backup(
         author, rollback = known_author(home.keys), last_rollback(db)
     before_loss = [one for one in found if may_hold_more(one, author, rollback, now=now)]
     whole = [one for one in before_loss if not one.stem.endswith(INCOMPLETE)]
+    # Backups dated by a clock that was ahead would otherwise displace all later ones.
+    found.sort(key=lambda one: one.name <= Path(made.file).name)
     for old in found[:-KEPT]:
         if old not in (Path(made.file), *before_loss[-1:], *whole[-1:]):
             old.unlink()

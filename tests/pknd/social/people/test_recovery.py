@@ -170,3 +170,15 @@ async def test_nobody_is_trusted_by_a_state_of_which_parts_are_missing(home: Hom
     assert await home.recovery.recovered() == Recovered()
     await home.bring(rest)
     assert await home.trusts() == {chiara.author}
+
+
+@pytest.mark.parametrize("days", [31, 366])
+async def test_the_secret_waits_for_a_friend_who_comes_late(home: Home, days: int) -> None:
+    home.time += days * 86_400_000
+    await home.recovery.end_when_due()
+    await home.bring(state_of(trusted(bruno, NOW - 2), time=NOW - 1))
+    await home.recovery.end_when_due()
+    assert await home.trusts() == {bruno.author} and read_author_seed(home.keys) is not None
+    home.time += days * 86_400_000
+    await home.recovery.end_when_due()
+    assert read_author_seed(home.keys) is None

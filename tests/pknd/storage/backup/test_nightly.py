@@ -74,3 +74,15 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
         signal.signal(signal.SIGXFSZ, heard)
     assert set(folder.iterdir()) == set(before)
+
+
+@pytest.mark.parametrize("ahead", [31, 366])
+async def test_a_week_of_backups_is_kept_while_the_clock_jumps(tmp_path: Path, ahead: int) -> None:
+    anna, made = Inside("Anna", tmp_path), []
+    (folder := tmp_path / "drive").mkdir()
+    async with anna.running():
+        home = Home(anna.folder)
+    for day in (0, *range(ahead, ahead + KEPT), 1, 2, 3):
+        now = anna.now() + day * DAY
+        made.append(add_backup(home, folder, now=now, random_bytes=os.urandom, progress=lambda *_: None).file)
+        assert set(map(str, folder.iterdir())) == set(made[-KEPT:])
