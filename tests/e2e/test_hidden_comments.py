@@ -5,8 +5,14 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from pkn_protocol.control.feeds import FeedChoice
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.pages import CutRequest
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.homes import anna_and_bruno
+from tests.support.inside import Inside
+from tests.support.machines import befriend, until_read
 
 OFFER = (
     "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"
@@ -68,3 +74,21 @@ def test_doctor_names_comments_that_an_earlier_program_shared(tmp_path: Path) ->
         wait_for("the erasure", lambda: not bruno.files_with(before["hidden_comments"][0].encode()))
         assert anna.pkn("show", item)["text"] == before["text"]
         assert "--drop-old" not in anna.run("doctor").stdout
+
+
+async def test_followed_folders_cuttings_and_served_feeds_leave_comments_out(tmp_path: Path) -> None:
+    anna, bruno, vault = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), tmp_path / "vault"
+    vault.mkdir()
+    (vault / "offer.md").write_text(OFFER)
+    async with anna.running() as a, bruno.running():
+        await befriend(anna, bruno)
+        _ = [step async for step in a.folders.follow(FollowRequest(str(vault), "public", 0))]
+        (vault / "offer.md").write_text(OFFER.replace("Offer", "Better") + "%%qqsaid%%\n")
+        own = await a.items.publish(PublishRequest(text=OFFER, audience="private"))
+        for text in (OFFER.replace("Offer", "Part"), "%%qqall%% Untold <!-- qqhtml -->"):
+            await a.pages.cut(own.id, CutRequest(text=text, audience="public", widen=True))
+        await until_read(bruno, "Better", "Part", "Untold")
+        assert words_in(bruno.folder) == []
+        secret = (await a.own_feeds.serve(FeedChoice())).address.split("/")[-2]
+        feed = str((await a.own_feeds.read(secret, None))[1])
+        assert "ten euros" in feed and not [word for word in WORDS if word.decode() in feed]

@@ -15,7 +15,9 @@ from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Item, Unknown
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import another_machine, join, meet
+from tests.support.sharing import rows
 
 
 async def befriend(one: Daemon, other: Daemon) -> None:
@@ -88,6 +90,31 @@ async def test_nobody_drops_or_takes_over_the_note_of_another(tmp_path: Path) ->
         await ben.library.publisher.write_record("note", Item("Mine"), item=item, replaces=(head,))
         await holds(ann, first.id, versions=2)
         assert (await seen(ann, first.id)).heads == (last.id,)
+
+
+async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_path: Path) -> None:
+    desk = Inside("Ann", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running() as ann, Inside("Ben", tmp_path).running() as ben:
+        first = await ann.items.publish(PublishRequest(text=TEXT, audience="public"))
+        last = await ann.items.edit(first.id, EditRequest(title="Bread"))
+        await ann.pages.drop_old(first.id)
+        item, head = parse_cid(first.id), parse_cid(last.id)
+        await ben.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
+        await ben.publisher.write_record("page", Item("Mine"), item=item, replaces=(head,))
+        await befriend(ann, ben)
+        await join(laptop, desk)
+        cy = Inside("Cy", tmp_path)
+        async with laptop.running(), cy.running():
+            await meet(laptop, desk)
+            await befriend(ann, cy.daemon)
+            await befriend(ben, cy.daemon)
+            about = "SELECT id FROM record WHERE item = ?"
+            await until("both claims", lambda: all(len(rows(one, about, item)) == 4 for one in (laptop, cy)))
+            assert (await seen(laptop.daemon, first.id)).heads == (last.id,)
+            assert last.id in (await seen(cy.daemon, first.id)).heads
+            await cy.daemon.people.block(did_key(ben.people.view.me))
+            assert (await seen(cy.daemon, first.id)).heads == (last.id,)
 
 
 async def test_edits_are_current_after_each_change_of_kind(tmp_path: Path) -> None:

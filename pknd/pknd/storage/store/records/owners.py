@@ -9,7 +9,8 @@ import sqlite3
 
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST
+from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, OWNER
+from pknd.storage.store.settings import get_setting
 
 DROPS = (
     "replaced CROSS JOIN record ON record.rowid = replaced.record"
@@ -31,13 +32,15 @@ def proven_owner(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
 def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
     """Return the proven owner, else the only author who claims to have dropped the first version.
 
-    A stranger's claim does not count against people near.
+    A stranger's claim does not count against people near, and no claim against the user's own.
     """
     if (owner := proven_owner(db, item)) is not None:
         return owner
     claims = db.execute(
         f"SELECT DISTINCT author FROM {DROPS} AND old = ?1 AND item = ?1 AND ({BY_KNOWN} OR NOT EXISTS"  # noqa: S608
-        f" (SELECT 1 FROM record WHERE item = ?1 AND +kind IN ({ITEM_KIND_LIST}) AND {BY_KNOWN})) LIMIT 2",
+        f" (SELECT 1 FROM record WHERE item = ?1 AND +kind IN ({ITEM_KIND_LIST}) AND {BY_KNOWN}))",
         (item,),
     ).fetchall()
+    if len(claims) > 1 and (own := (get_setting(db, OWNER),)) in claims:
+        claims = [own]
     return AuthorId(claims[0][0]) if len(claims) == 1 else None
