@@ -14,14 +14,16 @@ from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, backlinks, versions
-from pknd.storage.store.sources.source_files import path_of
+from pknd.storage.store.records.lookup import Held, backlinks, get, versions
+from pknd.storage.store.sources.folders import followed_folders
+from pknd.storage.store.sources.imports import imported_together
+from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.standalone import is_standalone
 
 MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
 """Files with these suffixes are notes of their own, whoever links to them."""
-_TOGETHER_MS = 600_000
-"""A file of unknown origin came with a note if both were written within this time."""
+ATTACHED = "attached"
+"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
 _MOST_NOTES = 10_000
 
 
@@ -54,7 +56,7 @@ def attachments_of(
             # All named items are in `gone` from the start, so only a retracted attachment changes an answer.
             if cid in found and not found[cid].is_standalone and own[0].item_id not in found:
                 continue
-            if not _came_with(db, held.record, own):
+            if not _came_with(db, cid, item, own[0].item_id):
                 found[cid] = Attachment(held, item, audience, is_standalone=True)
                 continue
             notes = tuple(
@@ -107,11 +109,20 @@ def _shown_by(
             yield held, item
 
 
-def _came_with(db: sqlite3.Connection, file: Record, note: list[Record]) -> bool:
-    if (standalone := is_standalone(db, file.item_id)) is not None:
-        return not standalone
-    return path_of(db, file.item_id) is not None or any(
-        abs(one.time - file.time) < _TOGETHER_MS for one in note
+def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
+    """Tell whether a file is known to be an attachment. In doubt it is none: a retraction is for good."""
+    if is_standalone(db, file):
+        return False
+    if (first := get(db, file)) is not None and first.record.extra.get(ATTACHED) is True:
+        return True
+    # Earlier programs wrote no such field.
+    if imported_together(db, file, note):
+        return True
+    # In a followed folder a pasted picture comes to rest before its note does.
+    is_picture = item.payload is not None and item.payload.type.startswith("image/")
+    return is_picture and any(
+        all(any(one.path.is_relative_to(folder.path) for one in sources_of(db, cid)) for cid in (file, note))
+        for folder in followed_folders(db)
     )
 
 

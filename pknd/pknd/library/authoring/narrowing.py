@@ -26,7 +26,6 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.sources.source_files import sources_of
-from pknd.storage.store.sources.standalone import note_standalone
 from pknd.storage.store.store import Store
 
 
@@ -42,7 +41,6 @@ async def narrow(store: Store, publisher: Publisher, attachment: Attachment, aud
             [await asyncio.to_thread(_copy, store, attachment, audience, people)]
         )
         new = made.record.item_id
-        await store.write(partial(note_standalone, item=new, standalone=False))
         for note in attachment.notes:
             await publisher.publish(await asyncio.to_thread(_relinked, store, note, old, new, people))
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
@@ -61,7 +59,7 @@ def _copy(store: Store, attachment: Attachment, audience: str, people: PeopleVie
             captured = replace(captured, data=store.read_now(lambda db: read_whole(db, store.files, payload)))
         else:
             raise DomainError(ErrorCode.TOO_LARGE, "it is too large to copy")
-    return Draft(captured, audience, links=item.links, source=file)
+    return Draft(captured, audience, links=item.links, source=file, is_attached=True)
 
 
 def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:

@@ -120,7 +120,13 @@ def _copied(captured: Captured) -> Captured:
 
 
 def prepare(
-    store: Store, publisher: Publisher, request: PublishRequest, page: WebPage, *, default: str
+    store: Store,
+    publisher: Publisher,
+    request: PublishRequest,
+    page: WebPage,
+    *,
+    default: str,
+    is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
     """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
@@ -133,6 +139,8 @@ def prepare(
     )
     if isinstance(planned, Unchanged):
         return planned
+    if is_attached:
+        planned = replace(planned, draft=replace(planned.draft, is_attached=True))
     audience, epochs = planned.draft.audience, {}
     if not request.secret:
         check_secret(request.path, request.text, audience)

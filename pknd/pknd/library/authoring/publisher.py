@@ -27,6 +27,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
 from pknd.formats.media.reader import MediaReader
 from pknd.library.authoring.analysis import Analysed, analyse_items
+from pknd.library.authoring.attachments import ATTACHED
 from pknd.library.authoring.drafts import item_body, wording_of
 from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.link_tables import (
@@ -84,6 +85,8 @@ class Draft:
     """Its name in texts that were signed before it."""
     written_at: Path | None = None
     """The file from which its links lead, if that is not the item's own."""
+    is_attached: bool = False
+    """It is a new item, published because a note shows it."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Return the content for the audience, and the comments that stay home; as `for_others`."""
@@ -221,6 +224,7 @@ class Publisher:
             draft.replaces,
             captured.dated,
             draft.expires,
+            extra={ATTACHED: True} if draft.is_attached else None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 

@@ -149,7 +149,7 @@ class Retracting:
         readers = readers_in_words(self._people.view, one.now)
         if one.now != one.audience:
             return told("narrowed", f"is for {readers} from now on, like the notes that still show it")
-        reason = "it was published on its own" if one.is_standalone else "another note shows it"
+        reason = "it may be an item of its own" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
     async def _retract(self, one: _Planned) -> RetractedItem:

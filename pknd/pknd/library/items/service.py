@@ -145,7 +145,7 @@ class Items:
         audience = find_audience(self._people.view, request.audience or PRIVATE)
         request, publisher = replace(request, audience=audience, copy=True), self._publisher
         ready = await asyncio.to_thread(
-            prepare, self._env.store, publisher, request, WebPage(), default=PRIVATE
+            prepare, self._env.store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
         )
         if isinstance(ready, Unchanged):
             raise TypeError("a copy is always a new item")
@@ -153,10 +153,7 @@ class Items:
         if made is None:
             epochs = {draft.audience: await publisher.epoch(draft.audience)}
             [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
-        along = partial(note_standalone, item=made.record.id, standalone=False)
-        return Upload(
-            cid_text(made.record.id), draft.captured.title, partial(publisher.write, [made], along=along)
-        )
+        return Upload(cid_text(made.record.id), draft.captured.title, partial(publisher.write, [made]))
 
     async def edit(self, ref: str, request: EditRequest) -> Published:
         me, store = self._env.keys.author, self._env.store

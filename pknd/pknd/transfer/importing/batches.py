@@ -168,6 +168,8 @@ class BatchWriter:
             targets = targets_of(survey, number, self._handle)
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
+            if draft.item is None and survey.files[number].readers.most:
+                draft = replace(draft, is_attached=True)
             try:
                 one = self._publisher.make(draft, analysed, epochs.get(draft.audience))
             except DomainError as error:

@@ -58,6 +58,13 @@ def note_imported(db: sqlite3.Connection, number: int, items: Sequence[Cid]) -> 
     insert_rows(db, "INSERT OR IGNORE INTO import_item (run, item)", 2, [(number, item) for item in items])
 
 
+def imported_together(db: sqlite3.Connection, one: Cid, other: Cid) -> bool:
+    """Tell whether one of the last imports brought in both items."""
+    has = "EXISTS (SELECT 1 FROM import_item WHERE run = number AND item = ?)"
+    query = f"SELECT 1 FROM import_run WHERE {has} AND {has}"  # noqa: S608
+    return db.execute(query, (one, other)).fetchone() is not None
+
+
 def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) -> None:
     """An item was retracted: the names of its files, and of what only it was imported from, go too.
 
