@@ -140,19 +140,21 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
     async with anna.running() as a, bruno.running() as b:
 
         async def is_told() -> bool:
-            alerts = (await a.report.status()).alerts
+            alerts = (await a.faces.report.status()).alerts
             return any(one.code == "share-full" and "Bruno" in one.text for one in alerts)
 
         await anna.config.set("max_disk", "16MiB")
         for _ in range(2 * SMALL_CAP_BYTES // 12_000):
             item, padding = record_cid(os.urandom(32)), os.urandom(12_000)
-            await b.publisher.write_record("retraction", Retraction(), item=item, extra={"padding": padding})
+            await b.library.publisher.write_record(
+                "retraction", Retraction(), item=item, extra={"padding": padding}
+            )
         await befriend(anna, bruno)
         await until_so("the alert", is_told, True)
         await note(bruno, "Late", "public")
         anna.offset = bruno.offset = days * DAY
         if not days:
             await anna.config.unset("max_disk")
-        await a.sync.people_changed()
+        await a.network.sync.people_changed()
         await until_titles({"Late"}, anna)
         await until_so("the alert to follow", is_told, bool(days))

@@ -204,20 +204,20 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     laptop, relayed = another_machine(anna), "SELECT 1 FROM record WHERE kind = 'relayed'"
     async with chiara.running() as c:
-        chiara.listen = f"127.0.0.1:{c.network.port}"
-        from_chiara = (await c.invitations.invite(InviteRequest())).invitation
+        chiara.listen = f"127.0.0.1:{c.network.channel.port}"
+        from_chiara = (await c.network.invitations.invite(InviteRequest())).invitation
     async with bruno.running() as b:
         async with anna.running() as a:
-            anna.listen = f"127.0.0.1:{a.network.port}"
+            anna.listen = f"127.0.0.1:{a.network.channel.port}"
             await befriend(anna, bruno)
             item = await write(anna, "Sealed", "trusted")
             await until_read(bruno, "Sealed")
-            assert (await a.joins.join(JoinRequest(from_chiara))).state is JoinState.TRYING
-            for_laptop = (await a.device_invitations.invite_device(InviteDeviceRequest())).invitation
+            assert (await a.network.joins.join(JoinRequest(from_chiara))).state is JoinState.TRYING
+            for_laptop = (await a.network.device_invitations.invite_device(InviteDeviceRequest())).invitation
             await back_up(anna)
         go_back(anna)
         async with chiara.running(), anna.running() as a:
-            await b.remarks.comment(item, CommentRequest("Good."))
+            await b.library.remarks.comment(item, CommentRequest("Good."))
             await meet(anna, bruno)
             await until(
                 "the comment", lambda: bool(rows(anna, "SELECT 1 FROM record WHERE kind = 'comment'"))
@@ -225,9 +225,9 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
             with pytest.raises(DomainError):
                 await join(laptop, anna, for_laptop)
             assert {"remarks", "join", "invitation"} <= {
-                one.kind for one in (await a.review.review()).entries
+                one.kind for one in (await a.faces.review.review()).entries
             }
             assert not rows(anna, relayed) and not opinions(chiara)
-            await a.review.resume()
+            await a.faces.review.resume()
             await until("the comment and the join", lambda: bool(rows(bruno, relayed) and opinions(chiara)))
             await join(laptop, anna, for_laptop)

@@ -104,8 +104,8 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
         for audience in ("private", "trusted", "public"):
             await note(anna, audience, audience)
         (path := tmp_path / "kale.md").write_text("# Kale\n")
-        _ = [step async for step in a.work.import_paths(ImportRequest((str(path),)))]
-        await a.invitations.invite(InviteRequest())
+        _ = [step async for step in a.transfer.work.import_paths(ImportRequest((str(path),)))]
+        await a.network.invitations.invite(InviteRequest())
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY
             await a.network.invitations.invite(InviteRequest())
@@ -121,12 +121,14 @@ async def test_a_full_disk_first_loses_contents_that_can_be_fetched_again(tmp_pa
             (path := tmp_path / friend.name).with_suffix(".bin").write_bytes(os.urandom(9 * 2**20))
             async with friend.running() as other:
                 await befriend(anna, friend)
-                item = await other.items.publish(PublishRequest(path=f"{path}.bin", title=friend.name))
+                item = await other.library.items.publish(
+                    PublishRequest(path=f"{path}.bin", title=friend.name)
+                )
                 await until("the file", lambda name=friend.name: name in titles(anna))  # type: ignore[misc]
-                _ = [step async for step in a.items.fetch(item.id, timeout_s=30)]
-        await a.people.untrust("Xenia")
+                _ = [step async for step in a.library.items.fetch(item.id, timeout_s=30)]
+        await a.social.people.untrust("Xenia")
         await anna.config.set("max_disk", "16MiB")
         await keep_up(anna, days)
         whole = rows(anna, "SELECT author FROM payload JOIN record ON record.rowid = record WHERE complete")
-        assert whole == {(one,) for one in a.people.view.former}
+        assert whole == {(one,) for one in a.social.people.view.former}
         assert titles(anna) == {"Xenia", "Bruno"}

@@ -38,20 +38,20 @@ def picture(folder: Path, name: str) -> str:
 
 async def imported(person: Inside, folder: Path, to: str, *, widen: bool | None = False) -> ImportSummary:
     request = ImportRequest((str(folder),), to, widen=widen)
-    *_, summary = [step async for step in person.daemon.work.import_paths(request)]
+    *_, summary = [step async for step in person.daemon.transfer.work.import_paths(request)]
     assert isinstance(summary, ImportSummary)
     return summary
 
 
 async def published(person: Inside, path: str, to: str | None = None) -> str:
-    return (await person.daemon.items.publish(PublishRequest(path=path, audience=to))).item
+    return (await person.daemon.library.items.publish(PublishRequest(path=path, audience=to))).item
 
 
 async def test_an_earlier_client_widens_by_import_and_is_sent_there(tmp_path: Path, notes: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as a:
         await published(anna, note(notes, "Kale"), "private")
-        *_, summary = [step async for step in a.folders.follow(FollowRequest(str(notes), "public"))]
+        *_, summary = [step async for step in a.transfer.folders.follow(FollowRequest(str(notes), "public"))]
         assert isinstance(summary, ImportSummary) and summary.withheld and not summary.imported
         assert (await imported(anna, notes, "public")).imported == 0
         assert (await imported(anna, notes, "public", widen=None)).by_audience == {"public": 1}
@@ -73,7 +73,9 @@ async def test_only_files_that_came_for_a_note_go_with_it(
         async with laptop.running():
             await meet(laptop, anna)
             await until_titles(titles(anna), laptop)
-            done = await (laptop if elsewhere else anna).daemon.items.retract(await published(anna, path))
+            done = await (laptop if elsewhere else anna).daemon.library.items.retract(
+                await published(anna, path)
+            )
             assert len(done.attachments) == 3
             await until_titles({"album.jpg", "named.jpg"}, anna, laptop)
 
@@ -82,10 +84,10 @@ async def test_a_picture_that_rested_before_its_note_goes_with_it(tmp_path: Path
     anna = Inside("Anna", tmp_path)
     async with anna.running() as a:
         picture(notes, "pasted.jpg")
-        _ = [step async for step in a.folders.follow(FollowRequest(str(notes), "public", 0))]
+        _ = [step async for step in a.transfer.folders.follow(FollowRequest(str(notes), "public", 0))]
         path = note(notes, "Kale", "pasted.jpg")
         await until_read(anna, "Kale")
-        done = await a.items.retract(await published(anna, path))
+        done = await a.library.items.retract(await published(anna, path))
         assert [one.outcome for one in done.attachments] == ["retracted"]
         assert titles(anna) == set()
 
@@ -111,7 +113,7 @@ async def test_a_restore_neither_widens_nor_brings_a_retracted_file_again(
     async with anna.running() as a:
         await published(anna, diary := note(notes, "Diary"), "private")
         await back_up(anna)
-        await a.items.retract(await published(anna, note(notes, "Regret"), "public"))
+        await a.library.items.retract(await published(anna, note(notes, "Regret"), "public"))
     go_back(anna)
     async with anna.running():
         summary = await imported(anna, notes, "public")
@@ -122,15 +124,15 @@ async def test_a_removed_member_counts_as_one_more_reader(tmp_path: Path, notes:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
-        await a.circles.new("team", CircleRequest(("Bruno",)))
-        await until("the circle", lambda: bool(b.people.view.circles))
+        await a.social.circles.new("team", CircleRequest(("Bruno",)))
+        await until("the circle", lambda: bool(b.social.people.view.circles))
         for title in ("Kale", "Leek"):
             await published(anna, note(notes, title), "team")
         await published(bruno, minutes := note(tmp_path, "Minutes"), "team")
         await published(anna, note(notes, "Kale"), "Bruno")
-        await a.circles.remove("team", CircleRequest(("Bruno",)))
+        await a.social.circles.remove("team", CircleRequest(("Bruno",)))
         with pytest.raises(DomainError, match="would go to Bruno"):
             await published(anna, note(notes, "Leek"), "Bruno")
-        await until("Bruno to be out", lambda: not b.people.view.circles)
+        await until("Bruno to be out", lambda: not b.social.people.view.circles)
         with pytest.raises(DomainError, match="would go to trusted people"):
             await published(bruno, minutes, "trusted")

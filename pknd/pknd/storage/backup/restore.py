@@ -30,7 +30,8 @@ from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_hom
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
 from pknd.storage.keys.words import RECOVERY_WORDS, WrongWords, seed_of_words
-from pknd.storage.store.engine.database import DATABASE_NAME, open_reader, owner_of
+from pknd.storage.store.engine.database import DATABASE_NAME, owner_of
+from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import RESTORE, Rollback, note_rollback
 from pknd.storage.store.sources.source_files import copy_retracted
 

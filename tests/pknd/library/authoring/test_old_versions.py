@@ -96,12 +96,12 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
     desk = Inside("Ann", tmp_path)
     laptop = another_machine(desk)
     async with desk.running() as ann, Inside("Ben", tmp_path).running() as ben:
-        first = await ann.items.publish(PublishRequest(text=TEXT, audience="public"))
-        last = await ann.items.edit(first.id, EditRequest(title="Bread"))
-        await ann.pages.drop_old(first.id)
+        first = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
+        last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
+        await ann.library.pages.drop_old(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
-        await ben.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
-        await ben.publisher.write_record("page", Item("Mine"), item=item, replaces=(head,))
+        await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
+        await ben.library.publisher.write_record("page", Item("Mine"), item=item, replaces=(head,))
         await befriend(ann, ben)
         await join(laptop, desk)
         cy = Inside("Cy", tmp_path)
@@ -113,7 +113,7 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
             await until("both claims", lambda: all(len(rows(one, about, item)) == 4 for one in (laptop, cy)))
             assert (await seen(laptop.daemon, first.id)).heads == (last.id,)
             assert last.id in (await seen(cy.daemon, first.id)).heads
-            await cy.daemon.people.block(did_key(ben.people.view.me))
+            await cy.daemon.social.people.block(did_key(ben.social.people.view.me))
             assert (await seen(cy.daemon, first.id)).heads == (last.id,)
 
 
