@@ -6,7 +6,7 @@ import os
 
 from pkn_cli.client import JsonObject, read
 from pkn_cli.context import App
-from pkn_cli.failures import Failure
+from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.writing import text_from_editor
@@ -23,7 +23,7 @@ def file_given(source: str | None) -> str | None:
         return None
     path = os.path.abspath(source)  # noqa: PTH100 - links are the daemon's to judge
     if not os.path.isfile(path):  # noqa: PTH113
-        raise Failure("no-such-file", f"there is no file '{source}'", "name a file, or - for standard input")
+        raise no_file(source, "name a file, or - for standard input")
     return path
 
 

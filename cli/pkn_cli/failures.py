@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from enum import IntEnum
@@ -84,3 +85,16 @@ def as_failures() -> Iterator[None]:
         raise
     except errors.Error as error:
         raise as_failure(error) from error
+
+
+def no_file(path: str, hint: str = "check the path", *, what: str = "file") -> Failure:
+    """Say why a path gives no file: there may well be one, in a folder that is closed to the user."""
+    try:
+        os.stat(path)  # noqa: PTH116 - pathlib slows the start
+    except PermissionError:
+        return Failure(
+            "no-such-file", f"'{path}' is in a folder that you may not open", "check its permissions"
+        )
+    except (OSError, ValueError):
+        return Failure("no-such-file", f"there is no {what} '{path}'", hint)
+    return Failure("no-such-file", f"'{path}' is not a regular file", hint)

@@ -13,7 +13,7 @@ from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.commands.feed_get import get
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold, Failure
+from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
@@ -117,7 +117,7 @@ def _is_file(source: str) -> bool:
     if os.path.isfile(source):  # noqa: PTH113
         return True
     if source.endswith(_LIST_ENDINGS) and "/" not in source:
-        raise Failure("no-such-file", f"there is no file '{source}'", "check the path")
+        raise no_file(source)
     return False
 
 

@@ -15,7 +15,7 @@ from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold, Exit, Failure
+from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.output.amounts import count
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.foreign import harmless
@@ -118,7 +118,7 @@ def import_paths(
 def absolute_path(path: str) -> str:
     absolute = os.path.abspath(path)  # noqa: PTH100 - links are the daemon's to judge
     if not os.path.lexists(absolute):
-        raise Failure("no-such-file", f"there is no file or folder '{path}'", "check the path")
+        raise no_file(path, what="file or folder")
     return absolute
 
 

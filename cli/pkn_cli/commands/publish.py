@@ -14,7 +14,7 @@ from pkn_cli.asking import confirm, widening
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold, Exit, Failure
+from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
@@ -170,11 +170,7 @@ def _source(app: App, what: str) -> dict[str, str]:
         return {"path": path}
     if _URL.fullmatch(what):
         return {"url": what}
-    raise Failure(
-        "no-such-file",
-        f"there is no file '{what}'",
-        "to publish a text from standard input: pkn publish -",
-    )
+    raise no_file(what, "to publish a text from standard input: pkn publish -")
 
 
 def _count_files(folder: str) -> str:

@@ -16,6 +16,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.disk import sync_path
 from pknd.base.errors import DomainError
+from pknd.formats.capture.regular_files import open_regular
 from pknd.storage.backup.completeness import incomplete_name
 from pknd.storage.backup.create import Progress
 from pknd.storage.backup.envelope import (
@@ -75,7 +76,7 @@ def restore(
     """
     finish_placing(home.folder)
     unpacked = home.folder / UNPACKED_NAME
-    with source.open("rb") as file:
+    with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
         header = read_header(file)
         start = file.tell()
