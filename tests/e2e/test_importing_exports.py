@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import gzip
+import os
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -155,6 +157,7 @@ def test_archives_and_exports_in_a_folder_stay_private(ann: Node, tmp_path: Path
     # The user's own word on one file holds until the file changes.
     ann.pkn("publish", str(tmp_path / "packed.zip"), "--to", "trusted", "--yes")
     assert _import(ann, tmp_path)["imported"] == _import(ann, tmp_path, "--to", "public")["imported"] == 0
+    assert "is still for" not in ann.run("import", str(tmp_path), "--yes").stderr
     made.write_zip(tmp_path / "packed.zip", {"diary.md": "More of mine"})
     assert [one["audience"] for one in _import(ann, tmp_path, "--dry-run")["files"]] == ["private"]
 
@@ -200,3 +203,27 @@ def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
         _import(other, tmp_path / "out")
         [item] = _items(other).values()
         assert other.pkn("show", item["id"])["dated"] is None
+
+
+def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
+    """Release 0.2.0 imported these files elsewhere, for trusted people, and retracted the picture."""
+    with tarfile.open(Path(__file__).parent / "homes" / "archive-20.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    (tmp_path / "anna").chmod(0o700)
+    with running(anna := Node("Anna", tmp_path)):
+        told = anna.run("import", str(tmp_path / "files"), "--yes").stderr
+        assert "jpeg.png: it was retracted" in told and "old.7z: it is still for" in told
+        anna.pkn("publish", str(tmp_path / "files/old.7z"))
+        assert "is still for" not in anna.run("import", str(tmp_path / "files"), "--yes").stderr
+
+
+@pytest.mark.skipif(os.geteuid() == 0, reason="root opens every folder")
+def test_a_file_in_a_closed_folder_is_not_called_missing(ann: Node, tmp_path: Path) -> None:
+    (tmp_path / "closed").mkdir(mode=0)
+    for command in ("import", "publish"):
+        assert "may not open" in ann.run(command, str(tmp_path / "closed/a.md")).stderr
+
+
+def test_a_restore_does_not_wait_for_a_pipe(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe")
+    assert "regular file" in Node("Anna", tmp_path).run("restore", str(tmp_path / "pipe")).stderr

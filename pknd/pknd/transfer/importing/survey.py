@@ -20,6 +20,7 @@ from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.unread import is_kept_private
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
+from pknd.formats.capture.media import PLAIN_BYTES
 from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.fingerprints import Fingerprints
@@ -45,6 +46,7 @@ from pknd.storage.store.sources.source_files import (
     shown_by,
     source_at,
     sources_below,
+    was_any_retracted,
     was_retracted,
 )
 from pknd.storage.store.sources.standalone import is_standalone
@@ -76,6 +78,8 @@ class Surveyed:
     notes: tuple[str, ...] = ()
     is_shown: bool = False
     has_place: bool = False
+    is_shared_archive: bool = False
+    """An earlier release imported it for others, without looking into it."""
     is_retracted: bool = False
     """It was taken back, and is not to come again unasked."""
 
@@ -152,7 +156,9 @@ class Survey:
                 notes=notes_on(captured),
             )
             if source is None and self.retracted is not None:
-                one.is_retracted = was_retracted(db, file) or any(self.retracted.matching(captured.text))
+                one.is_retracted = _was_retracted(db, file, captured) or any(
+                    self.retracted.matching(captured.text)
+                )
             one.has_place = keeps_place(captured)
             one.is_shown = (captured.audience is None or is_kept_private(captured)) and not _is_note(captured)
             self.files[number] = one
@@ -168,6 +174,7 @@ class Survey:
                 if is_kept_private(captured) and source.digest == file.digest and one.before:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
                     one.readers = replace(one.readers, stated=one.before)
+                    one.is_shared_archive = one.before != PRIVATE and not is_standalone(db, source.item)
             if source is None or source.digest != file.digest:
                 self.kept.put(number, captured)
                 self.new_chars += len(captured.text or "")
@@ -348,7 +355,9 @@ def begin_survey(
         people=people,
         widen=request.widen,
         saved=SavedFiles(db),
-        retracted=None if request.again else Fingerprints((one, True) for one in retracted_texts(db)),
+        retracted=None
+        if request.again or not was_any_retracted(db)
+        else Fingerprints((one, True) for one in retracted_texts(db)),
         bookmarks=KnownBookmarks(people.me) if unfolded.exports else None,
         unfolded=unfolded,
     )
@@ -369,3 +378,16 @@ def failure(path: Path, error: DomainError | None) -> FailedFile:
     if error is None:
         return FailedFile(shown(path), "")
     return FailedFile(shown(path), joined(error.message.removeprefix(shown(path)).strip(), error.hint))
+
+
+def _was_retracted(db: sqlite3.Connection, file: SourceFile, captured: Captured) -> bool:
+    if was_retracted(db, file):
+        return True
+    if not captured.media_type.startswith(("image/", "audio/")):
+        return False
+    # Earlier releases took a JPEG named .png for plain bytes, and the type is a part of the digest.
+    try:
+        digest = digest_of(file.path, replace(captured, media_type=PLAIN_BYTES))
+    except OSError:
+        return False  # The import reports a file that has gone.
+    return was_retracted(db, replace(file, digest=digest))

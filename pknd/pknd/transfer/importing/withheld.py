@@ -14,7 +14,7 @@ from pknd.transfer.importing.survey import Survey
 
 
 def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list[FileNote]:
-    """Name the files that get more readers only after a yes.
+    """Name the files that get more readers only after a yes, and archives that were shared without one.
 
     Raises:
         DomainError: with `refuses`, if their changes would go to people whom the request leaves out.
@@ -23,6 +23,10 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
     for one in survey.files.values():
         if one.before is None:
             continue
+        if one.is_shared_archive:
+            text = f"it is still for {readers_in_words(people, one.before)}, but {one.readers.reason}"
+            advice = "retract it, or publish the file by itself to keep it shared"
+            notes.append(FileNote(shown(one.file.path), f"{text}; {advice}"))
         (now, _), (wanted, _) = one.readers.audience(one.before), one.readers.wanted(one.before)
         if now == wanted:
             continue

@@ -141,7 +141,7 @@ def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[P
 
 def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     """Note where items came from; whoever publishes a file again wants it again."""
-    if _was_any_retracted(db):
+    if was_any_retracted(db):
         db.executemany(
             "DELETE FROM setting WHERE key = ?",
             [(mark,) for one in sources for mark in _marks(one.file)],
@@ -193,7 +193,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether an item was retracted that came from this path, or had this content."""
-    return _was_any_retracted(db) and any(get_setting(db, mark) is not None for mark in _marks(file))
+    return any(get_setting(db, mark) is not None for mark in _marks(file))
 
 
 def note_retracted_text(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
@@ -216,7 +216,7 @@ def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
     return _sources(db, "item = ?", item)
 
 
-def _was_any_retracted(db: sqlite3.Connection) -> bool:
+def was_any_retracted(db: sqlite3.Connection) -> bool:
     first = "SELECT 1 FROM setting WHERE key >= ? AND key < ? LIMIT 1"
     return db.execute(first, (_RETRACTED, _RETRACTED + "g")).fetchone() is not None
 
