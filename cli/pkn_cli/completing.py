@@ -12,12 +12,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from pkn_protocol.control.circles import CIRCLES
-from pkn_protocol.control.items import TAGS
-from pkn_protocol.control.people import PEOPLE
-from pkn_protocol.control.status import SETTINGS
-from pkn_protocol.control.summaries import ITEMS, ListFilter
-
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
@@ -68,7 +62,7 @@ def _typed(word: str) -> str:
 def _items(app: App) -> Words:
     from pkn_cli.client import read
     from pkn_cli.output.references import item_ref
-    from pkn_protocol.control.summaries import ItemList
+    from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
     reply = app.client.json(ITEMS, ListFilter(limit=_MOST_ITEMS))
     for item in read(ItemList, reply).items:
@@ -77,24 +71,28 @@ def _items(app: App) -> Words:
 
 def _people(app: App) -> Words:
     from pkn_cli.output.references import key_ref
+    from pkn_protocol.control.people import PEOPLE
 
     for person in app.client.call(PEOPLE).people:
         yield person.petname or key_ref(person.id), person.name or ""
 
 
 def _tags(app: App) -> Words:
+    from pkn_protocol.control.items import TAGS
 
     for tag in app.client.call(TAGS).tags:
         yield tag.tag, ""
 
 
 def _settings(app: App) -> Words:
+    from pkn_protocol.control.status import SETTINGS
 
     for setting in app.client.call(SETTINGS).settings:
         yield setting.key, setting.meaning
 
 
 def _circles(app: App) -> Words:
+    from pkn_protocol.control.circles import CIRCLES
 
     for circle in app.client.call(CIRCLES).circles:
         if circle.joined:

@@ -7,7 +7,6 @@ import click
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item, numbered_person
-from pkn_protocol.control.people import PERSON
 
 
 def item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
@@ -58,6 +57,7 @@ def people(
 
 
 def _is_petname(app: App, name: str) -> bool:
+    from pkn_protocol.control.people import PERSON
 
     try:
         return app.client.json(PERSON.of(name)).get("petname") == name

@@ -24,7 +24,7 @@ _ROUTES = all_routes().values()
 
 
 def declared(method: str, path: str) -> list[Route[Any, Any]]:
-    """Return the routes of a decoded path, in which a name with a space may have slashes, or raise BadShape."""
+    """Return the routes of a decoded path, or raise BadShape. A name with a space may have slashes."""
     for reference in ("[^/]+", "[^/]* .*"):
         if found := [
             one

@@ -25,7 +25,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Announcement, Peers, People, Trust
 from pkn_protocol.control.query import FoundComment, Mark, QueryRequest, QueryResult, Scope
-from pkn_protocol.control.status import RecoveryWords, Setting, Settings, SettingSource
+from pkn_protocol.control.status import LogEntry, LogLevel, RecoveryWords, Setting, Settings, SettingSource
 from pkn_protocol.control.summaries import ItemList
 from pkn_protocol.control.work import (
     BadThing,
@@ -265,7 +265,7 @@ def test_list_sends_its_filters(run: Run, daemon: FakeDaemon) -> None:
     )
     assert daemon.asked[-1].parameters == [
         *(("tag", "a"), ("tag", "b"), ("author", "Ann Lee"), ("kind", "page")),
-        *(("audience", "x"), ("mine", "1"), ("limit", "50")),
+        *(("audience", "x"), ("mine", "1")),
     ]
     assert (result.exit_code, result.stdout, result.stderr) == (0, "", "no items match\n")
 
@@ -780,7 +780,7 @@ def test_config_gets_sets_and_unsets(run: Run, daemon: FakeDaemon) -> None:
 
 
 def test_log_prints_a_line_an_event(run: Run, daemon: FakeDaemon) -> None:
-    entries = [{"line": f"event=e{n} a=\x1b", "event": f"e{n}"} for n in range(2)]
+    entries = [to_json(LogEntry(1, LogLevel.INFO, f"e{n}", {}, f"event=e{n} a=\x1b")) for n in range(2)]
     daemon.stream("GET", "/v1/log", *entries)
     assert run("log", "-n", "2").stdout == "event=e0 a=�\nevent=e1 a=�\n"
     assert daemon.asked[-1].parameters == [("lines", "2")]
