@@ -5,15 +5,15 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 _WHOLE_TEXTS = (
-    # Documents that are found by all words of their text, and not only by those of their summary.
+    # Documents indexed by their full text, not only their summary.
     "CREATE TABLE whole_document (doc INTEGER PRIMARY KEY)",
     # The words of each document, each after a line feed (`pknd.storage.store.index.vocabulary`).
     "CREATE TABLE document_words (doc INTEGER PRIMARY KEY, words TEXT NOT NULL)",
-    # Documents whose text came, or went, since it was last looked at. plain: as the releases before this one
-    # indexed them, without the names of items.
+    # Documents whose text arrived or was deleted since indexing. plain: indexed by an earlier release,
+    # without name postings.
     "CREATE TABLE unread_document (doc INTEGER PRIMARY KEY, plain INTEGER NOT NULL DEFAULT 0)",
     "INSERT INTO unread_document (doc, plain) SELECT doc, 1 FROM document",
-    # Whoever changes what is here of a text need not know of the index.
+    # Triggers keep the code that changes contents independent of the index.
     """CREATE TRIGGER document_came AFTER INSERT ON document
         WHEN NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.doc)
         AND EXISTS (SELECT 1 FROM payload WHERE record = new.doc AND complete)
@@ -35,7 +35,7 @@ _WHOLE_TEXTS = (
 
 
 def whole_texts(db: Database) -> None:
-    """Note all documents as unread: their texts are read in the background, once the daemon runs."""
+    """Mark all documents as unread, for the background reader."""
     for statement in _WHOLE_TEXTS:
         db.execute(statement)
 

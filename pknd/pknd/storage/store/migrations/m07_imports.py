@@ -1,17 +1,17 @@
-"""The schema of what imports remember."""
+"""The schema of import history."""
 
 from __future__ import annotations
 
 from sqlite_utils import Database
 
 _STATEMENTS = (
-    # content: a digest of the content alone, by which a renamed file is known. names: a JSON list of the
-    # aliases and titles that links may call it by. Both are absent until the file is imported again.
+    # content: a digest that identifies a renamed file. names: a JSON list of aliases and titles for links.
+    # Both are NULL until the next import.
     "ALTER TABLE source ADD COLUMN content BLOB",
     "ALTER TABLE source ADD COLUMN names TEXT",
     "CREATE INDEX source_content ON source(content) WHERE content IS NOT NULL",
     "CREATE INDEX source_item ON source(item)",
-    # The last imports that brought in new items. paths: a JSON list of what was imported.
+    # Recent imports that added items. paths: a JSON list of their arguments.
     """CREATE TABLE import_run (
         number INTEGER PRIMARY KEY AUTOINCREMENT, began INTEGER NOT NULL, paths TEXT NOT NULL
     )""",

@@ -1,4 +1,4 @@
-"""The schema of what makes a person themselves again."""
+"""The schema of identity recovery and shared settings."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from sqlite_utils import Database
 
 
 def people(db: Database) -> None:
-    """Remember that this database began anew, or from an old state, while friends hold more."""
-    # One row at most. began: when that was noticed; applied: the time of the own state that came back since.
+    """Add the mark of a new or restored database whose friends hold more."""
+    # At most one row. began: when the loss was noticed. applied: the time of the recovered state.
     db.execute(
         "CREATE TABLE recovery (one INTEGER PRIMARY KEY CHECK (one = 1), began INTEGER NOT NULL,"
         " applied INTEGER NOT NULL DEFAULT 0)"
@@ -16,8 +16,8 @@ def people(db: Database) -> None:
 
 def own_settings(db: Database) -> None:
     """Keep the state that the user's devices share."""
-    # block: the last `setting` record of a key. seen: the value that this machine had when it last looked.
-    # received: when it came from another device.
+    # block: a key's last `setting` record. seen: the local value at the last check. received: when it came
+    # from another device.
     db.execute(
         "CREATE TABLE own_setting (key TEXT PRIMARY KEY, block BLOB NOT NULL, seen BLOB NOT NULL,"
         " received INTEGER) WITHOUT ROWID"

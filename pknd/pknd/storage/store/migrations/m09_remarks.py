@@ -1,4 +1,4 @@
-"""The schema of remarks: ratings, other people's tags, what was passed on, and what was taken back."""
+"""The schema of remarks, including relayed and retracted ones."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _STATEMENTS = (
     # With the kind, the versions of an item are found without reading the remarks on it.
     "DROP INDEX record_item",
     "CREATE INDEX record_item ON record(item, kind) WHERE item IS NOT NULL",
-    # Of many remarks by one author on one item the newest, and of all those that count, are found at once.
+    # These find an author's newest remark on an item, and the remarks that count.
     f"CREATE INDEX record_remark ON record(item, kind, author, time) WHERE {REMARKS}",
     f"CREATE INDEX record_remark_shown ON record(item, kind, author) WHERE {REMARKS} AND shown",
     """CREATE TABLE rating (
@@ -26,7 +26,7 @@ _STATEMENTS = (
         item BLOB NOT NULL, author BLOB NOT NULL, time INTEGER NOT NULL, expires INTEGER,
         value INTEGER NOT NULL
     )""",
-    # All that is asked of ratings, so that their rows need not be read.
+    # A covering index for all reads of ratings.
     "CREATE INDEX rating_item ON rating(item, time, author, value, expires)",
     "CREATE INDEX rating_author ON rating(author, item)",
     # Earlier programs showed every remark.
@@ -35,8 +35,7 @@ _STATEMENTS = (
 
 
 def remarks(db: Database) -> None:
-    """Note what the remarks say that are held, and delete those that earlier programs kept after their
-    authors had taken them back. Read what those programs could not."""
+    """Index held remarks, delete retracted ones that earlier programs kept, and open relayed ones."""
     for statement in _STATEMENTS:
         db.execute(statement)
     rows = db.conn.execute(f"SELECT rowid, block FROM record WHERE {REMARKS} AND understood").fetchall()  # noqa: S608

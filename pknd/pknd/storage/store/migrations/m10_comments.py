@@ -13,7 +13,7 @@ _STATEMENTS = (
     # Shown comments whose words are not in the index yet.
     "CREATE TABLE unread_comment (record INTEGER PRIMARY KEY)",
     "INSERT INTO unread_comment SELECT rowid FROM record WHERE kind = 'comment' AND shown",
-    # Whoever shows or hides a comment need not know of the index.
+    # Triggers keep the code that shows comments independent of the index.
     """CREATE TRIGGER comment_came AFTER UPDATE OF shown ON record
         WHEN new.kind = 'comment' AND new.shown AND NOT old.shown
     BEGIN INSERT OR IGNORE INTO unread_comment (record) VALUES (new.rowid); END""",
@@ -25,6 +25,6 @@ _STATEMENTS = (
 
 
 def comment_words(db: Database) -> None:
-    """Note all comments as unread: they are read in the background, once the daemon runs."""
+    """Mark all comments as unread, for the background reader."""
     for statement in _STATEMENTS:
         db.execute(statement)

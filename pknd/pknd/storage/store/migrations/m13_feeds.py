@@ -5,16 +5,16 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 _STATEMENTS = (
-    # site: the address of its own page. tags: a JSON list, for all entries. due: when to look next, absent
-    # for a feed that has ended. not_before: no request earlier. problem: of the last try, in words.
+    # site: its home page. tags: a JSON list for all entries. due: the next refresh, NULL if the feed ended.
+    # not_before: the earliest next request. problem: the last attempt's error.
     """CREATE TABLE feed (
         number INTEGER PRIMARY KEY AUTOINCREMENT, url TEXT NOT NULL UNIQUE, title TEXT NOT NULL,
         site TEXT NOT NULL DEFAULT '', tags TEXT NOT NULL DEFAULT '[]', every INTEGER, etag TEXT,
         modified TEXT, added INTEGER NOT NULL, looked INTEGER, due INTEGER,
         not_before INTEGER NOT NULL DEFAULT 0, failures INTEGER NOT NULL DEFAULT 0, problem TEXT
     )""",
-    # guid and address: digests of what the feed calls the entry, and of its web address. digest: of all that
-    # it says. record: the version that came of it, written at that time. listed: the feed still has it.
+    # guid, address, digest: digests of the entry's id, URL and whole content. record, written: the resulting
+    # version and its time. listed: the feed still has it.
     """CREATE TABLE feed_entry (
         feed INTEGER NOT NULL REFERENCES feed(number) ON DELETE CASCADE, guid BLOB NOT NULL, address BLOB,
         digest BLOB NOT NULL, item BLOB NOT NULL, record BLOB NOT NULL, written INTEGER NOT NULL,
@@ -22,7 +22,7 @@ _STATEMENTS = (
     ) WITHOUT ROWID""",
     "CREATE INDEX feed_entry_item ON feed_entry(item)",
     "CREATE INDEX feed_entry_address ON feed_entry(address) WHERE address IS NOT NULL",
-    # Recordings and films of entries; size: as the feed says.
+    # Media of entries. size: as the feed claims.
     """CREATE TABLE enclosure (
         item BLOB NOT NULL, position INTEGER NOT NULL, url TEXT NOT NULL, type TEXT NOT NULL,
         size INTEGER NOT NULL, PRIMARY KEY (item, position)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 _STATEMENTS = (
-    # audience: as the user asked for it. usual: that of a file of which nobody says it. mount: it was a mount
-    # point, so that it is away while it is none.
+    # audience: the user's choice. usual: the default for files without one. mount: it was a mount point, so
+    # it counts as missing while unmounted.
     """CREATE TABLE followed_folder (
         number INTEGER PRIMARY KEY AUTOINCREMENT, path BLOB NOT NULL UNIQUE, audience TEXT,
         usual TEXT NOT NULL, rest REAL NOT NULL, mount INTEGER NOT NULL

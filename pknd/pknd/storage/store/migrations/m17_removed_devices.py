@@ -5,7 +5,7 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 _STATEMENTS = (
-    # parts: absent where its list is broken. renewed: when the own circles got new keys, or 0.
+    # parts: NULL if its list is invalid. renewed: when the user's circles got new keys, or 0.
     """CREATE TABLE device_retraction (
         record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE, author BLOB NOT NULL,
         device BLOB NOT NULL, time INTEGER NOT NULL, parts INTEGER, renewed INTEGER NOT NULL DEFAULT 0
@@ -17,7 +17,7 @@ _STATEMENTS = (
     ) WITHOUT ROWID""",
     "CREATE INDEX remaining_record_retraction ON remaining_record(retraction)",
     "CREATE INDEX retracted_record_retraction ON retracted_record(retraction)",
-    # Own records that the device which signed them has retracted: a thief may have done that.
+    # The user's records that their signing device retracted, perhaps in a thief's hands.
     """CREATE TABLE erased_record (
         id BLOB PRIMARY KEY, retraction BLOB NOT NULL, time INTEGER NOT NULL, received INTEGER NOT NULL
     ) WITHOUT ROWID""",

@@ -16,7 +16,7 @@ def handles(db: Database) -> None:
         " handle BLOB NOT NULL)"
     )
     db.execute("CREATE INDEX handle_value ON handle(handle)")
-    # The names of the fields as CBOR has them.
+    # Search for the CBOR encodings of the field names.
     found = "SELECT rowid, block FROM record WHERE instr(block, ?) OR instr(block, ?)"
     for row, block in db.conn.execute(found, (b"\x67targets", b"\x66handle")):
         if isinstance(item := decode_record(block).body, Item):
