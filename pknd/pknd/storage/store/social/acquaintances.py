@@ -12,7 +12,7 @@ from pknd.storage.store.settings import put_setting
 from pknd.storage.store.social.circles import choices_of_circles, circles_of, rosters
 
 _NOTED = "acquaintance:"
-"""Settings that name acquaintances of whom nothing else may tell."""
+"""Settings for acquaintances that no other table may show."""
 
 
 def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
@@ -31,6 +31,6 @@ def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
 
 
 def note_acquaintances(db: sqlite3.Connection, people: Iterable[AuthorId]) -> None:
-    """Make people acquaintances for good."""
+    """Record people as permanent acquaintances."""
     for person in people:
         put_setting(db, _NOTED + person.hex(), person)

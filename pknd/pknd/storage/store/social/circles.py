@@ -1,4 +1,4 @@
-"""Epoch keys that are known here: of one's own circles, and of those one was admitted to."""
+"""Known epoch keys of the circles that the user owns or joined."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
 
 
 def epochs(db: sqlite3.Connection) -> list[Epoch]:
-    """All epochs known here."""
+    """List all known epochs."""
     return [
         Epoch(EpochKey(secret), AuthorId(author), circle, bool(current))
         for secret, author, circle, current in db.execute("SELECT secret, author, circle, current FROM epoch")
@@ -40,7 +40,7 @@ def epochs(db: sqlite3.Connection) -> list[Epoch]:
 
 
 def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
-    """The epochs of one circle, newest first."""
+    """List a circle's epochs, newest first."""
     return [
         Epoch(EpochKey(secret), author, circle, bool(current))
         for secret, current in db.execute(
@@ -52,13 +52,13 @@ def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epo
 
 
 def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
-    """The circles of a person of which an epoch is known here."""
+    """List a person's circles with a known epoch."""
     rows = db.execute("SELECT DISTINCT circle FROM epoch WHERE author = ? ORDER BY circle", (author,))
     return [circle for (circle,) in rows]
 
 
 def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
-    """The own circles of which a key is known, and no record: no member was met since a recovery."""
+    """List the user's circles with a key but no record, as after a recovery until a member connects."""
     rows = db.execute(
         "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
         " HAVING NOT max(EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag))",
@@ -68,7 +68,7 @@ def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
 
 
 def rosters(db: sqlite3.Connection) -> list[Roster]:
-    """The rosters in all grants whose epochs are known here as their authors'. Any reader can seal one."""
+    """List the rosters in grants by their epoch's owner. Other readers could seal one too."""
     secrets = {(tag, owner): key for tag, owner, key in db.execute("SELECT tag, author, secret FROM epoch")}
     grants = db.execute("SELECT scope, author, block FROM record WHERE kind = 'grant'")
     found = [
@@ -78,7 +78,7 @@ def rosters(db: sqlite3.Connection) -> list[Roster]:
 
 
 def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
-    """The circles of others that the user chose to be in (True), or left."""
+    """Map others' circles to whether the user joined or left."""
     rows = db.execute(
         "SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_CHOICE, _CHOICE[:-1] + ";")
     )
@@ -86,7 +86,7 @@ def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
 
 
 def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
-    """Note whether the user wants to be in a circle of somebody else."""
+    """Note whether the user wants to be in another person's circle."""
     put_setting(db, _CHOICE + circle, _IN if is_in else b"")
 
 
@@ -96,7 +96,7 @@ def _roster(block: bytes, secret: bytes) -> Roster | None:
 
 
 def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
-    """How many shown items are sealed under these epochs."""
+    """Count the shown items sealed under these epochs."""
     return sum(
         db.execute(
             "SELECT count(*) FROM record AS outside JOIN record ON record.rowid = outside.inner"
@@ -108,7 +108,7 @@ def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
-    """The grants of an epoch that their author has not replaced, oldest first."""
+    """List an epoch's unreplaced grants, oldest first."""
     rows = db.execute(
         "SELECT block FROM record WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
         " AND NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
@@ -121,7 +121,7 @@ def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[
 def add_epoch(
     db: sqlite3.Connection, key: EpochKey, author: AuthorId, circle: str, *, now: int, current: bool
 ) -> bool:
-    """Remember an epoch's key; whether it was new. A current one takes the place of the one before."""
+    """Store an epoch's key, and tell whether it was new. A `current` one replaces the previous."""
     cursor = db.execute(
         "INSERT OR IGNORE INTO epoch (tag, secret, author, circle, made, current) VALUES (?, ?, ?, ?, ?, 0)",
         (key.tag, key.secret, author, circle, now),
@@ -139,5 +139,5 @@ def add_epoch(
 
 
 def end_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> None:
-    """The members have changed: the next publication begins a new epoch."""
+    """End the current epoch, so that the next publication gets a new key."""
     db.execute("UPDATE epoch SET current = 0 WHERE author = ? AND circle = ?", (author, circle))

@@ -70,7 +70,7 @@ def save_invitation(
 
 
 def note_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
-    """Note who joined by an invitation. Return False if it is gone, or was used by somebody else."""
+    """Note who joined by an invitation. Return False if it is gone, or another person used it."""
     changed = db.execute(
         "UPDATE invitation SET person = ?1, name = ?2, joined = coalesce(joined, ?3), ended = NULL"
         " WHERE number = ?4 AND coalesce(person, ?1) = ?1",

@@ -1,4 +1,4 @@
-"""Effects here of the opinions and keys that another device of the user has."""
+"""Adoption of opinions and keys from the user's other devices."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of
 
 
 def take_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust: str, since: int) -> None:
-    """Think of a person as the user does elsewhere; the petname stays."""
+    """Adopt another device's opinion of a person, keeping the petname."""
     if person == me:
         return
     if trust == BLOCKED:
@@ -49,9 +49,9 @@ def take_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> bo
 
 
 def take_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_own: bool) -> bool:
-    """Take keys and losses of trust from a recovery record, and return whether anything was new.
+    """Take keys and losses of trust from a recovery record, and tell whether anything was new.
 
-    Only a state of this very device gives trust. Another one may be a thief's, and its word would stay.
+    Only this device's own state grants trust. Another may be a thief's, and that trust would persist.
     """
     held = {author: rest for author, *rest in db.execute("SELECT author, trust, since FROM person")}
     changed = False

@@ -22,7 +22,7 @@ _CHANGES = (
 
 
 class HeldSetting(NamedTuple):
-    """`seen` is the value that this machine had when it last looked. Another one now is a change."""
+    """A stored setting. `seen` is the local value at the last check, to detect changes."""
 
     setting: OwnSetting
     seen: bytes

@@ -1,4 +1,4 @@
-"""Devices that were met: how to reach them, when they were seen, how they behaved."""
+"""Addresses, last contact and violations of known devices."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def met(
     version: str,
     now: int,
 ) -> None:
-    """A connection to a device was authenticated; `address` is where it can be dialled, if that is known."""
+    """Note an authenticated connection, with the device's dialable `address` if known."""
     known = get_peer(db, device)
     addresses = list(known.addresses) if known is not None else []
     if address is not None:
@@ -64,7 +64,7 @@ def met(
         "INSERT INTO peer (device, author, addresses, found, last_seen, version)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
         " ON CONFLICT (device) DO UPDATE SET author = ?2, addresses = ?3, last_seen = ?5, version = ?6,"
-        # How it was first found is kept; that it dialled us says less than any other way.
+        # Keep the first means of discovery, unless it is the uninformative 'inbound'.
         " found = CASE found WHEN 'inbound' THEN ?4 ELSE found END",
         (device, author, json.dumps(addresses), found, now, version),
     )
@@ -73,7 +73,7 @@ def met(
 
 
 def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, address: str, found: str) -> None:
-    """Note an address of a device that was not tried yet; those that have worked stay before it."""
+    """Add an untried address after those that worked."""
     known = get_peer(db, device)
     addresses = () if known is None else known.addresses
     if address not in addresses:
@@ -87,7 +87,7 @@ def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, addr
 def left(
     db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
 ) -> None:
-    """A connection ended; its bytes are added to what was exchanged before."""
+    """Note a closed connection, and add its bytes to the totals."""
     db.execute(
         "UPDATE peer SET last_seen = ?, rtt_ms = coalesce(?, rtt_ms), bytes_in = bytes_in + ?,"
         " bytes_out = bytes_out + ? WHERE device = ?",
@@ -104,9 +104,9 @@ def violated(
     refusal_ms: Callable[[int], int],
     forgiven_after_ms: int,
 ) -> int:
-    """A peer broke the protocol; until when (ms since 1970) it is not spoken with.
+    """Note a protocol violation, and return when the peer's ban ends (ms since 1970).
 
-    `refusal_ms` says for how long, by the number of faults, of which those before a good time do not count.
+    `refusal_ms` maps the number of faults to a duration. The count resets after `forgiven_after_ms`.
     """
     known = get_peer(db, device)
     lately = known is not None and now - known.refused_until < forgiven_after_ms
@@ -124,13 +124,13 @@ def violated(
 
 
 def refused_devices(db: sqlite3.Connection, *, now: int) -> dict[DeviceId, int]:
-    """The devices that are not spoken with at `now`, and until when."""
+    """Map the devices banned at `now` to the end of their ban."""
     rows = db.execute("SELECT device, refused_until FROM peer WHERE refused_until > ?", (now,))
     return {DeviceId(device): until for device, until in rows}
 
 
 def _forget_strangers(db: sqlite3.Connection) -> None:
-    # Keys cost nothing to make: those of whom the user thinks nothing, longest unseen, make room.
+    # Keys are free to make, so evict the least recently seen strangers.
     surplus = db.execute("SELECT count(*) FROM peer").fetchone()[0] - MOST_PEERS
     if surplus > 0:
         db.execute(

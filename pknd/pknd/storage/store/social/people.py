@@ -1,4 +1,4 @@
-"""What the user thinks of people, and what people say of each other."""
+"""The user's opinions of people, and their vouches and profiles."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _CHOSEN = "chosen:"
 
 @value_class
 class Opinion:
-    """`trust` is trusted, blocked, or none of somebody who has a petname from before."""
+    """An opinion. `trust` is trusted, blocked, or none after a withdrawal."""
 
     trust: str
     petname: str | None
@@ -35,7 +35,7 @@ def opinions(db: sqlite3.Connection) -> dict[AuthorId, Opinion]:
 def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: str | None, now: int) -> None:
     """Store an opinion and a petname.
 
-    Among several devices the latest opinion counts. There a new petname must not make an old opinion new.
+    With several devices the latest opinion wins, so a new petname must not renew its time.
     """
     db.execute(
         "INSERT INTO person (author, trust, petname, since) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (author)"
@@ -46,9 +46,9 @@ def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: s
 
 
 def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None:
-    """Neither trust nor block a person any more; the petname stays, so that it can be undone.
+    """Stop trusting or blocking a person, keeping the petname for an undo.
 
-    Without a petname nothing stays, except where friends or other devices may bring an older opinion.
+    A row without a petname is deleted, unless friends or other devices may bring an older opinion.
     """
     db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
     if shares_state(db):
@@ -60,7 +60,7 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
 
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
-    """As if nothing had ever been thought of somebody. Other devices still have to hear that trust ended."""
+    """Forget a person. With other devices the row stays, since they must learn that trust ended."""
     if shares_state(db):
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
     else:
@@ -68,12 +68,12 @@ def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
 
 
 def choose_petname(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
-    """Note that a petname is the user's own word. Others are taken from what people claim."""
+    """Note that the user typed a petname. Others come from claimed names."""
     put_setting(db, _CHOSEN + author.hex(), petname.encode())
 
 
 def chosen_petnames(db: sqlite3.Connection) -> dict[AuthorId, str]:
-    """The petname that the user last typed for each person, who may have another one by now."""
+    """Return the petname last typed for each person, which may be outdated."""
     rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_CHOSEN + "*",))
     return {AuthorId(bytes.fromhex(key.removeprefix(_CHOSEN))): value.decode() for key, value in rows}
 
@@ -84,13 +84,13 @@ def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
 
 
 def vouches(db: sqlite3.Connection, *, now: int | None = None) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Who vouches for whom at `now` (ms since 1970; the clock's time where it is not given)."""
+    """Map vouchers to their vouchees at `now` (ms since 1970, by default the clock's time)."""
     moment = time.time_ns() // 1_000_000 if now is None else now
     return standing_vouches((held.record for held in of_kind(db, "vouch")), now=moment)
 
 
 def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) -> Cid | None:
-    """The id of an author's latest vouch record about a person, given or taken back."""
+    """Return the id of an author's latest vouch or withdrawal for a person."""
     found = None
     for held in of_kind(db, "vouch", author):
         if isinstance(held.record.body, Vouch) and held.record.body.person == person:
@@ -99,7 +99,7 @@ def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) ->
 
 
 def claimed_names(db: sqlite3.Connection) -> dict[AuthorId, str]:
-    """What everybody's current profile claims: of those that its author has not replaced, the latest."""
+    """Return the name in each author's latest unreplaced profile."""
     profiles = [held.record for held in of_kind(db, "profile") if held.record.understood]
     replaced = {(record.author, old) for record in profiles for old in record.replaces}
     return {
@@ -110,7 +110,7 @@ def claimed_names(db: sqlite3.Connection) -> dict[AuthorId, str]:
 
 
 def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
-    """Everybody of whom there is a record, a device, or an opinion."""
+    """Return all authors with a record, a device or an opinion."""
     return {
         AuthorId(author)
         for (author,) in db.execute(
@@ -121,7 +121,7 @@ def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
 
 
 def devices_of(db: sqlite3.Connection, author: AuthorId) -> list[DeviceId]:
-    """The devices of a person, without those that they have removed."""
+    """List a person's devices, except removed ones."""
     rows = db.execute(
         "SELECT device FROM device WHERE author = ?1"
         " EXCEPT SELECT device FROM device_retraction WHERE author = ?1 ORDER BY device",
@@ -136,7 +136,7 @@ def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:
 
 
 def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
-    """The record that joins a device to its author, if it is held."""
+    """Return a device's `device` record, if held."""
     row = db.execute(
         "SELECT record.block FROM device JOIN record ON record.id = device.record WHERE device.device = ?",
         (device,),

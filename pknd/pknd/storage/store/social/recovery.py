@@ -1,4 +1,4 @@
-"""A person's own state: read from the tables for recovery records, and put back from them."""
+"""The user's state for recovery records, and its restoration from them."""
 
 from __future__ import annotations
 
@@ -31,27 +31,27 @@ from pknd.storage.store.social.people import holder_of_petname, set_opinion
 
 _CIRCLE = "trusted"
 OWN_STATE = "own-state"
-"""The setting with the digest of the own state that was written last."""
+"""Setting with the digest of the last written state."""
 _CAME_BACK = "own-state-came-back"
-"""The setting with the time at which an own state came back last, in decimal digits."""
+"""Setting with the time of the last restoration, in decimal digits."""
 _READ = "own-states-read"
 """The setting with the first bytes of the ids of recovery records that were read."""
 _MARK_BYTES = 8
 _MOST_READ = 64
-"""The newest recovery records are read: keys and opinions of older ones are in them too."""
+"""Only the newest recovery records are read, since they repeat older keys and opinions."""
 _SERIES_RECORDS = 32
-"""Together with the wait between records, which grows with those of the last day, this keeps a loop that
-changes trust from writing more than one an hour."""
+"""Records per series. With the growing wait between records, this limits a loop of trust changes to one an
+hour."""
 _SERIES_KEPT = 2
-"""The current series and the one before it: the first record of the current one may not have spread yet."""
+"""The previous series stays, since the current one's first record may not have spread yet."""
 
 
 @value_class
 class RecoveryProgress:
-    """The database lacks own records that friends may hold; times in ms since 1970.
+    """A recovery of the user's records from friends. Times are in ms since 1970.
 
-    `began`: recovery records that this device signed count up to then. `applied`: the time of the own state
-    that is back, 0 until all of one is. `came_back`: when a state was put back last, else 0.
+    This device's recovery records count up to `began`. `applied` is the restored state's time, or 0 until one
+    is complete. `came_back` is the time of the last restoration, or 0.
     """
 
     began: int
@@ -65,14 +65,14 @@ def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
 
 
 def begin_recovery(db: sqlite3.Connection, now: int) -> None:
-    """Note that friends may hold more than this database; own states of before `now` count from here on."""
+    """Start a recovery, which accepts the user's states from before `now`."""
     db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
     remove_setting(db, _CAME_BACK)
     remove_setting(db, _READ)
 
 
 def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
-    """Note that a device of the user has given the own state, so that this one need not wait for friends.
+    """Note that another of the user's devices supplied the state, which ends the wait for friends.
 
     A recovery `by_words` stays on record, since the author's secret has yet to leave the disk.
     """
@@ -83,10 +83,7 @@ def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
 
 
 def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
-    """Note that this device signed a recovery record at `time` (ms) and does not know it.
-
-    So the database is older than it was.
-    """
+    """Note an unknown recovery record that this device signed at `time` (ms), which proves a rollback."""
     db.execute(
         "INSERT INTO recovery (one, began) VALUES (1, ?1) ON CONFLICT DO UPDATE SET began = max(began, ?1)",
         (time,),
@@ -94,10 +91,10 @@ def note_unknown_record(db: sqlite3.Connection, time: int) -> None:
 
 
 def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
-    """The opinions and the keys, each in a steady order, the newest first.
+    """Return the user's opinions and keys in a stable order, newest first.
 
-    The keys are those of the trusted circle and of circles of one. Of a named circle it is the last one,
-    which shows that there is such a circle: its members give back the rest.
+    It has all keys of the trusted circle and of circles of one. A named circle has only its last key, since
+    its members return the rest.
     """
     people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
     epochs = db.execute(
@@ -117,21 +114,21 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
 
 
 def own_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Record]:
-    """The recovery records of this person, newest first."""
+    """List the user's recovery records, newest first."""
     return [held.record for held in of_kind(db, KIND, me)][::-1]
 
 
 def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
-    """Those that no other one replaces, newest first."""
+    """List the unreplaced ones, newest first."""
     records = own_recovery_records(db, me)
     replaced = _replaced(records)
     return [record.id for record in records if record.id not in replaced]
 
 
 def own_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
-    """Return the series that the next recovery record belongs to, None for a new one; and those to retract.
+    """Return the next recovery record's series (None for a new one), and the series to retract.
 
-    Series from before a recovery stay: a friend may still bring a newer state of one.
+    Series from before a recovery stay, since a friend may still bring a newer state.
     """
     back = recovery_progress(db)
     series = db.execute(
@@ -146,10 +143,10 @@ def own_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[C
 def put_back_state(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int, repairing: bool = False
 ) -> bool:
-    """Put back what the recovery records say that `keys` open, if one came that was not read yet.
+    """Restore state from new recovery records, and tell whether keys or opinions changed.
 
-    `keys` begin with that of this device; `now` in ms since 1970. Return whether keys or opinions changed.
-    `repairing`: the opinions here are those of a backup, so one that the records lack was given up.
+    `keys` open the records, and start with this device's. `now` is in ms since 1970. When `repairing`, local
+    opinions are a backup's, so those that the records lack were given up.
     """
     if shares_state(db):
         return _take_states_of_devices(db, me, keys, now=now)
@@ -181,7 +178,7 @@ def put_back_state(
         end_epoch(db, me, _CIRCLE)
         changed += 1
     newest = max(states, key=lambda one: one.time)
-    # Until all of it is here, no own state is written: it would lack people.
+    # No state is written until this one is complete, since it would lack people.
     db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
     put_setting(db, _CAME_BACK, b"%d" % now)
     return changed > 0
@@ -190,7 +187,7 @@ def put_back_state(
 def forget_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void: Collection[Cid]
 ) -> None:
-    """Drop the opinions that came back from `void` recovery records alone: a thief may have written those.
+    """Drop opinions restored only from `void` recovery records, which a thief may have written.
 
     `put_back_state` then reads the other records again.
     """
@@ -199,7 +196,7 @@ def forget_states(
         return
     said: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
     for record in records:
-        # This device's own states repeat what came back.
+        # This device's states repeat the restored opinions.
         if record.by != keys[0].public and (state := _opened(record, keys)) is not None:
             said[record.id in void] |= {(one.author, one.trust, one.since) for one in state.people}
     db.executemany(
@@ -243,7 +240,7 @@ def _replaced(records: Sequence[Record]) -> set[Cid]:
 
 
 def _current_states(opened: Sequence[tuple[Record, SelfState]]) -> list[DatedState]:
-    """The states that no other one replaces, each joined of its parts."""
+    """Return the unreplaced states, with their parts joined."""
     replaced = _replaced([record for record, _ in opened])
     found: list[DatedState] = []
     for (time, _), group in groupby(opened, key=lambda one: (one[0].time, one[0].by)):
@@ -257,8 +254,10 @@ def _current_states(opened: Sequence[tuple[Record, SelfState]]) -> list[DatedSta
 def _put_back_people(
     db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int, is_copy: bool
 ) -> bool:
-    """Make the opinions those of the states, apart from those that the user has formed since; whether any
-    changed. `is_copy`: the newest state is by this device's key, perhaps from a copy of this home."""
+    """Restore the states' opinions except where the user formed newer ones, and tell whether any changed.
+
+    `is_copy` means that this device's key signed the newest state, perhaps in a copied home.
+    """
     question = "SELECT author, trust, petname FROM person ORDER BY author"
     before = db.execute(question).fetchall()
     older = db.execute(
