@@ -1,4 +1,4 @@
-"""Feeds that the user follows: when to look at them, and which items their entries are (SPEC, On disk)."""
+"""Followed feeds with their schedules and entries (SPEC, On disk)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _AT_ONCE = 500
 
 @value_class
 class StoredFeed:
-    """Times in ms. `every` None: as often as the setting says. `due` None: the feed has ended."""
+    """A feed, with times in ms. `every` is None for the default, and `due` once it has ended."""
 
     number: int
     url: str
@@ -40,7 +40,7 @@ class StoredFeed:
 
 @value_class
 class StoredEntry:
-    """An entry and the version that came of it; see the schema."""
+    """An entry and its resulting version. See the schema."""
 
     feed: int
     guid: bytes
@@ -55,7 +55,7 @@ class StoredEntry:
 
 @value_class
 class StoredEnclosure:
-    """Recording, film or file of an entry; `size` as the feed says, 0 where it says none."""
+    """An entry's media file, with its claimed `size` or 0."""
 
     url: str
     media_type: str
@@ -78,7 +78,7 @@ def feed_at(db: sqlite3.Connection, url: str) -> StoredFeed | None:
 
 
 def add_feed(db: sqlite3.Connection, feed: StoredFeed) -> int:
-    """Keep a new feed, and return its number; that of `feed` is not used."""
+    """Store a new feed, and return its assigned number."""
     columns, values = _FEED.partition(", ")[2], _values(feed)
     marks = ", ".join("?" * len(values))
     found = db.execute(f"INSERT INTO feed ({columns}) VALUES ({marks}) RETURNING number", values)  # noqa: S608
@@ -86,13 +86,13 @@ def add_feed(db: sqlite3.Connection, feed: StoredFeed) -> int:
 
 
 def put_feed(db: sqlite3.Connection, feed: StoredFeed) -> None:
-    """Note what has become of a feed, unless it was removed meanwhile."""
+    """Update a feed, unless it was removed meanwhile."""
     columns = " = ?, ".join(_FEED.split(", ")[1:])
     db.execute(f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?", (*_values(feed), feed.number))  # noqa: S608
 
 
 def remove_feed(db: sqlite3.Connection, number: int) -> None:
-    """Forget a feed. Its entries stay items, and are news no more."""
+    """Remove a feed and its news. Its entries stay as items."""
     db.execute(
         "DELETE FROM news WHERE reason = 'feed' AND record IN (SELECT rowid FROM record WHERE item IN"
         " (SELECT item FROM feed_entry WHERE feed = ?))",
@@ -102,13 +102,13 @@ def remove_feed(db: sqlite3.Connection, number: int) -> None:
 
 
 def entries_of(db: sqlite3.Connection, feed: int) -> dict[bytes, StoredEntry]:
-    """The entries of a feed that are remembered, by the digest of what it calls them."""
+    """Return a feed's entries by the digest of their id."""
     rows = db.execute(f"SELECT {_ENTRY} FROM feed_entry WHERE feed = ?", (feed,))  # noqa: S608
     return {entry.guid: entry for entry in map(_entry, rows)}
 
 
 def entries_at(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[bytes, StoredEntry]:
-    """Entries of any feed by the digests of their web addresses."""
+    """Find entries of any feed by the digest of their URL."""
     found = {}
     for part in parts(list(addresses), _AT_ONCE):
         for row in select_in(db, f"SELECT {_ENTRY} FROM feed_entry WHERE address IN", part):  # noqa: S608
@@ -118,7 +118,7 @@ def entries_at(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[byt
 
 
 def marked_entries(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[StoredEntry]:
-    """Entries that expire, although the user has said something about them."""
+    """List expiring entries that the user has remarked on."""
     rows = db.execute(
         f"SELECT {_ENTRY} FROM feed_entry WHERE expires IS NOT NULL AND item IN"  # noqa: S608
         " (SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share') AND author = ?)"
@@ -129,8 +129,7 @@ def marked_entries(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[S
 
 
 def removable_entries(db: sqlite3.Connection, feed: int, me: AuthorId) -> list[Cid]:
-    """The entries of a feed that the user has neither changed nor said anything about, and that no other feed
-    has."""
+    """List a feed's entries that have no edit or remark by the user, and no other feed."""
     rows = db.execute(
         "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"
         " AND EXISTS (SELECT 1 FROM record WHERE id = one.record AND head)"
@@ -143,7 +142,7 @@ def removable_entries(db: sqlite3.Connection, feed: int, me: AuthorId) -> list[C
 
 
 def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
-    """Remember entries; those of a feed that was removed meanwhile are left out."""
+    """Store entries, unless their feed was removed meanwhile."""
     for one in entries:
         db.execute(
             f"INSERT OR REPLACE INTO feed_entry ({_ENTRY}) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9"  # noqa: S608
@@ -180,7 +179,7 @@ def note_listed(db: sqlite3.Connection, feed: int, listed: Collection[bytes], *,
 
 
 def entry_counts(db: sqlite3.Connection) -> dict[int, int]:
-    """How many entries of each feed are held."""
+    """Count each feed's held entries."""
     rows = db.execute(
         "SELECT feed, count(*) FROM feed_entry"
         " WHERE EXISTS (SELECT 1 FROM record WHERE item = feed_entry.item) GROUP BY feed"
@@ -189,7 +188,7 @@ def entry_counts(db: sqlite3.Connection) -> dict[int, int]:
 
 
 def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
-    """The number and the title of the feed that an item is an entry of."""
+    """Return the number and title of an item's feed."""
     row = db.execute(
         "SELECT number, title FROM feed_entry JOIN feed ON number = feed WHERE item = ?"
         " ORDER BY number LIMIT 1",
@@ -199,8 +198,7 @@ def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
 
 
 def is_feed_news(db: sqlite3.Connection, item: Cid, *, later: bool) -> bool:
-    """Whether an item is an entry of a feed that is new to the user. A later version is no news of its own,
-    but takes the place of one that the user has not seen yet."""
+    """Tell whether an item is a new feed entry. A later version counts only if it replaces an unseen one."""
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
         return False
     unseen = "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"

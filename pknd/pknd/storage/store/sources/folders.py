@@ -13,8 +13,11 @@ from pknd.storage.store.rows import insert_rows
 
 @value_class
 class FollowedFolder:
-    """`audience` is as the user asked for it; a file without one gets `usual`. Files go out after `rest`
-    seconds without a change. `is_mount`: it was a mount point when the user followed it."""
+    """A followed folder.
+
+    `audience` is the user's choice, and `usual` the default for files. Files are published after `rest`
+    seconds without a change. `is_mount` marks a mount point.
+    """
 
     path: Path
     audience: str | None
@@ -33,7 +36,7 @@ def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
 
 
 def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterable[bytes]) -> None:
-    """Note a folder and the known states of its files, in place of what was noted before."""
+    """Store or replace a folder and the known states of its files."""
     unfollow_folder(db, folder.path)
     db.execute(
         "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",

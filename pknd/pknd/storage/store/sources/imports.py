@@ -18,8 +18,7 @@ KEPT = 10
 
 @value_class
 class LastImport:
-    """`began` in ms; `paths` are the files and folders that were imported; `items` the new items that are
-    still held, in no particular order."""
+    """An import's start in ms, its arguments, and its new items that are still held, unordered."""
 
     began: int
     paths: tuple[Path, ...]
@@ -27,7 +26,7 @@ class LastImport:
 
 
 def last_import(db: sqlite3.Connection) -> LastImport | None:
-    """The newest import that brought in new items; None before the first one."""
+    """Return the newest import that added items, if any."""
     row = db.execute(
         "SELECT number, began, paths FROM import_run"
         " WHERE EXISTS (SELECT 1 FROM import_item WHERE run = number) ORDER BY number DESC LIMIT 1"
@@ -43,7 +42,7 @@ def last_import(db: sqlite3.Connection) -> LastImport | None:
 
 
 def begin_import(db: sqlite3.Connection, began: int, paths: Iterable[Path]) -> int:
-    """Note an import, whose number this returns, and forget the oldest."""
+    """Note an import, forget the oldest, and return the new number."""
     number = db.execute(
         "INSERT INTO import_run (began, paths) VALUES (?, ?)", (began, _listed(paths))
     ).lastrowid
@@ -66,9 +65,9 @@ def imported_together(db: sqlite3.Connection, one: Cid, other: Cid) -> bool:
 
 
 def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) -> None:
-    """An item was retracted: the names of its files, and of what only it was imported from, go too.
+    """Forget the paths of a retracted item, and of imports that have no other item.
 
-    Its id stays. Else the import before would become the last one, and be taken back by a second call.
+    Its id stays. Otherwise a second retraction of the last import would hit the one before.
     """
     runs = db.execute(
         "SELECT number, paths, EXISTS (SELECT 1 FROM import_item WHERE run = number AND item <> ?"
@@ -78,23 +77,23 @@ def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) 
     for number, listed, has_items in runs:
         kept = [path for path in _paths(listed) if has_items and path not in files]
         if _listed(kept) != listed:
-            # The row stays: the import may still go on.
+            # The row stays, since the import may be in progress.
             db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (_listed(kept), number))
 
 
 def roots_of(db: sqlite3.Connection, path: Path) -> list[Path]:
-    """The folders of the last imports in which a file lies."""
+    """List the recently imported folders that contain a file."""
     return [one for one in import_roots(db) if one != path and path.is_relative_to(one)]
 
 
 def import_roots(db: sqlite3.Connection) -> list[Path]:
-    """The files and folders that the last imports were given."""
+    """List the arguments of recent imports."""
     found = [one for (paths,) in db.execute("SELECT paths FROM import_run") for one in _paths(paths)]
     return list(dict.fromkeys(found))
 
 
 def _listed(paths: Iterable[Path]) -> str:
-    # JSON has no bytes, and a path may be no UTF-8.
+    # JSON has no bytes, and a path need not be UTF-8.
     return json.dumps([os.fsencode(path).decode("latin-1") for path in paths])
 
 

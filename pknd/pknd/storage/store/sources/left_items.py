@@ -26,7 +26,7 @@ def note_left(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None
 
 
 def left_below(db: sqlite3.Connection, place: Path) -> list[tuple[Cid, Path]]:
-    """List items that files at or below a path were, if no file is them now, each with its file."""
+    """List (item, file) for former items of files at or below a path, if they have no file now."""
     rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_LEFT, _LEFT + "g"))
     left = [
         (Cid(bytes.fromhex(key.removeprefix(_LEFT))), path)

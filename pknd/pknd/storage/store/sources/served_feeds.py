@@ -9,7 +9,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class StoredServedFeed:
-    """`choice` says in JSON which items; `made` in ms since 1970."""
+    """A served feed. `choice` is its JSON filter, and `made` is in ms."""
 
     number: int
     secret: str

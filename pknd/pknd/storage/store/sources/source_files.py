@@ -1,4 +1,4 @@
-"""Which file an own item came from: importing again writes nothing, and nothing that was taken back."""
+"""Source files of the user's items, so that imports skip unchanged and retracted files."""
 
 from __future__ import annotations
 
@@ -18,8 +18,7 @@ from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.left_items import forget_left, note_left
 from pknd.storage.store.sources.standalone import forget_standalone
 
-# Marks of files whose items were retracted: settings by this and a hash, since neither the path nor the text
-# is to be found here any more.
+# Prefix of the settings that mark retracted files. They hold hashes, since path and text must be erased.
 _RETRACTED = "retracted-source:"
 _MARK_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
@@ -29,8 +28,8 @@ _COLUMNS = "path, digest, item, record, content, names"
 class SourceFile:
     """A file as it was read.
 
-    `digest` is of all that it says, `content` of its content alone: empty where it has none, None where it is
-    not noted yet. `names` are aliases and titles that links may call it by.
+    `digest` covers content and metadata. `content` covers only the content, and is empty without one or None
+    until noted. `names` are aliases and titles for links.
     """
 
     path: Path
@@ -41,7 +40,7 @@ class SourceFile:
 
 @value_class
 class Source:
-    """A file, the item that it is and the version that came of it."""
+    """A file with its item and its published version."""
 
     file: SourceFile
     item: Cid
@@ -70,18 +69,18 @@ def sources_with_content(db: sqlite3.Connection, content: bytes) -> list[Source]
 
 
 def came_of_file(db: sqlite3.Connection, item: Cid, record: Cid) -> bool:
-    """Whether a version of an item is what one of its files was published as."""
+    """Tell whether a version was published from a file."""
     found = db.execute("SELECT 1 FROM source WHERE item = ? AND record = ? LIMIT 1", (item, record))
     return found.fetchone() is not None
 
 
 def unknown_sources(db: sqlite3.Connection, *, most: int) -> list[Source]:
-    """Sources of which no digest of the content is noted."""
+    """List sources without a content digest."""
     return _sources(db, f"content IS NULL LIMIT {int(most)}")
 
 
 def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
-    """For whom a file was published; None where that version is not held."""
+    """Return a file's audience, or None if its version is not held."""
     row = db.execute(
         "SELECT coalesce(audience, 'public') FROM record WHERE id = ?", (source.record,)
     ).fetchone()
@@ -89,7 +88,7 @@ def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
 
 
 def shown_by(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
-    """The items with a file that link to an item, each with its audience."""
+    """List (item, audience) of the items from files that link to an item."""
     return [
         (Cid(other), audience)
         for other, audience in db.execute(
@@ -102,34 +101,34 @@ def shown_by(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
 
 
 def path_of(db: sqlite3.Connection, item: Cid) -> Path | None:
-    """Where the file of an own item lies, if it came from one."""
+    """Return an item's source path, if any."""
     row = db.execute("SELECT path FROM source WHERE item = ? ORDER BY path LIMIT 1", (item,)).fetchone()
     return None if row is None else Path(os.fsdecode(row[0]))
 
 
 def places_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
-    """The paths of what `sources_below` gives."""
+    """Return the paths of `sources_below`."""
     found = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
     return {path for (path,) in found}
 
 
 def sources_below(db: sqlite3.Connection, folder: Path) -> list[Source]:
-    """What came from files below a folder, whether or not they are there."""
+    """List the sources below a folder, including deleted files."""
     return _sources(db, "path >= ? AND path < ?", *_range_below(folder))
 
 
 def all_sources(db: sqlite3.Connection) -> list[Source]:
-    """All files that items came from, the last by its path first."""
+    """List all sources in descending path order."""
     return _sources(db, "1 ORDER BY path DESC")
 
 
 def _range_below(folder: Path) -> tuple[bytes, bytes]:
     begin = os.path.join(os.fsencode(folder), b"")  # noqa: PTH118 - bytes, and / is as it is
-    return begin, begin[:-1] + b"0"  # what follows / in ASCII
+    return begin, begin[:-1] + b"0"  # "0" follows "/" in ASCII
 
 
 def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[Path]]:
-    """All files that items came from."""
+    """Map items to their source paths."""
     return {
         item: [
             Path(os.fsdecode(path))
@@ -140,7 +139,7 @@ def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[P
 
 
 def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
-    """Note where items came from; whoever publishes a file again wants it again."""
+    """Store sources, and clear the marks of their earlier retraction."""
     if was_any_retracted(db):
         db.executemany(
             "DELETE FROM setting WHERE key = ?",
@@ -166,7 +165,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
 
 
 def describe_sources(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
-    """Note by what files are known and called."""
+    """Update the files' digests and names."""
     db.executemany(
         "UPDATE source SET digest = ?, content = ?, names = ? WHERE path = ?",
         [(one.digest, one.content, _names_text(one.names), os.fsencode(one.path)) for one in files],
@@ -178,7 +177,7 @@ def move_source(db: sqlite3.Connection, old: Path, new: Path) -> None:
 
 
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
-    """An own item was retracted: forget where it came from, but not that its files are not to come again."""
+    """Replace a retracted item's sources with marks that keep its files out of imports."""
     found = _sources(db, "item = ?", item)
     for one in found:
         db.executemany(
@@ -192,7 +191,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
-    """Tell whether an item was retracted that came from this path, or had this content."""
+    """Tell whether a retracted item had this path or content."""
     return any(get_setting(db, mark) is not None for mark in _marks(file))
 
 
@@ -222,7 +221,7 @@ def was_any_retracted(db: sqlite3.Connection) -> bool:
 
 
 def has_sources(db: sqlite3.Connection) -> bool:
-    """Whether any item came from a file."""
+    """Tell whether any item has a source."""
     return db.execute("SELECT 1 FROM source LIMIT 1").fetchone() is not None
 
 
@@ -249,7 +248,7 @@ def _marks(file: SourceFile) -> list[str]:
         return _RETRACTED + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
 
     marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
-    # A shorter digest is that of a content which two files may have by chance.
+    # A shorter digest marks content that two files may share by chance.
     if file.content is not None and len(file.content) >= _MARK_BYTES:
         marks.append(mark(b"content", file.content))
     return marks
