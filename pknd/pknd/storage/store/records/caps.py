@@ -15,7 +15,7 @@ from pkn_protocol.trust.quotas import Caps
 from pknd.storage.store.records.removed_devices import removed_at
 
 _RESERVE = 2
-"""Records that take something back may fill so many times the cap of their kind."""
+"""Retractions and withdrawals may fill this multiple of their cap."""
 _KEY_BYTES = 4096
 """Weight of an epoch's key. It is small on disk, but costs a proof on every connection."""
 _LEAST_KEYS = 128
@@ -31,7 +31,7 @@ _HELD = {
 
 
 class CapCheck:
-    """Count of one transaction. `exceeded` has the authors of records that found no room."""
+    """One transaction's check of caps. `exceeded` has the authors of rejected records."""
 
     def __init__(self, db: sqlite3.Connection, caps: Callable[[AuthorId], Caps | None]) -> None:
         self.exceeded: set[AuthorId] = set()
@@ -67,7 +67,7 @@ class CapCheck:
         return caps is None or held < max(_LEAST_KEYS, caps.each_kind // _KEY_BYTES)
 
     def _kind(self, record: Record) -> str:
-        """Each kind has its own cap, so that a thief's flood leaves room for the removal."""
+        """Return a record's cap class. Separate caps keep a thief's flood from blocking the removal."""
         if isinstance(record.body, DeviceRetraction):
             is_known = self._exists(
                 "device WHERE device = ? AND author = ?", record.body.device, record.author

@@ -1,4 +1,4 @@
-"""Dropped versions: deleted here, and never let in again (SPEC, Records, Dropped versions)."""
+"""Deletion and permanent refusal of dropped versions (SPEC, Records, Dropped versions)."""
 
 from __future__ import annotations
 

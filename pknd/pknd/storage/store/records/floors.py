@@ -1,6 +1,6 @@
-"""Floors: below which (time, id) nothing of an author is kept or wanted, since room had to be made.
+"""Floors, the (time, id) below which an author's records are evicted and unwanted.
 
-A floor only rises, and what lies below it goes in one piece, so that forgetting makes no holes in periods.
+A floor only rises and everything below it is deleted together, so periods get no holes.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pknd.storage.store.records.removal import Removal, remove_records
 
 @value_class
 class Floor:
-    """The lowest record that is kept: its claimed time in ms, and its id among those of the same time."""
+    """The lowest kept record, by claimed time in ms and then id."""
 
     time: int
     id: Cid

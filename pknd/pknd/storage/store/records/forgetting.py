@@ -1,4 +1,4 @@
-"""Deletion of all that is held of one author: a blocked person, or a stranger (SPEC, On disk, Room)."""
+"""Deletion of a blocked person's or a stranger's data (SPEC, On disk, Room)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retention import give_pages_back
 
 MARK_BYTES = 100
-"""Size of a row that says that something was retracted."""
+"""Size of a retraction's tombstone row."""
 _KEPT_DEVICES = 32
 """Twice the devices that a person can have at a time."""
 _DEVICES = (
@@ -20,7 +20,7 @@ _DEVICES = (
 
 
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete a blocked person's records; how many went."""
+    """Delete a blocked person's records, and count them."""
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
     gone = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
     give_pages_back(db)
@@ -39,9 +39,9 @@ def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -> int:
-    """Delete a stranger's records, so that met again they begin anew; how many went.
+    """Delete a stranger's records and floor, and count the records.
 
-    Removed devices and retracted items stay so, unless the stranger goes `wholly`.
+    Device removals and retractions stay in force unless `wholly` is set.
     """
     db.execute("DELETE FROM floor WHERE author = ?", (author,))
     if wholly:

@@ -16,7 +16,7 @@ from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import select_found
 
 MOST_OF_SHORT = 4
-"""Records of one author with the same short id that are given at once: more than one was made on purpose."""
+"""Most records returned for one author's short id. Collisions are deliberate."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 OWNER = "owner"
 """The setting that holds the author whose home this is."""
@@ -24,12 +24,12 @@ NO_FEED_ENTRY = (
     "record.item NOT IN (SELECT item FROM feed_entry)"
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
 )
-"""Entries of feeds are bookmarks that the user did not make. Without their feed their expiry tells."""
+"""SQL that excludes feed entries. Without their feed, their expiry identifies them."""
 VISIBLE = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
-"""SQL for what the reader may be shown, but for time: see `filter_clauses`."""
+"""SQL for visible records. `filter_clauses` adds the time limits."""
 _VISIBLE_ITEM = f"record.kind IN ({ITEM_KIND_LIST}) AND {VISIBLE}"
 """The same, since only items are heads. With the kinds SQLite can count in an index."""
 BY_NEAR = (
@@ -39,13 +39,13 @@ BY_NEAR = (
 """SQL for records by the user and by people within the horizon."""
 
 IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
-"""SQL for records in a named circle: its members speak to each other there, however near they are."""
+"""SQL for records in a named circle, whose members count at any trust distance."""
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
 
 
 @value_class
 class Held:
-    """A record of the store, its row, and where it came in."""
+    """A stored record with its row's state."""
 
     rowid: int
     record: Record
@@ -70,12 +70,12 @@ Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
 @lru_cache(maxsize=1024)
 def decoded(block: bytes) -> Record:
-    """A record that was checked when it was stored."""
+    """Decode a stored record, which is already verified."""
     return decode_record(block)
 
 
 def held_of_row(row: Row) -> Held:
-    """The record of a row of `COLUMNS`."""
+    """Decode a row of `COLUMNS`."""
     return Held(row[0], decoded(row[1]), row[2], bool(row[3]), bool(row[4]), row[5])
 
 
@@ -90,7 +90,7 @@ def get_row(db: sqlite3.Connection, rowid: int) -> Held | None:
 
 
 class Travelling(NamedTuple):
-    """A record as it travels, undecoded: most of the work of giving records would be to decode them."""
+    """A wire record, left undecoded since decoding would dominate the cost of serving it."""
 
     block: bytes
     audience: str | None
@@ -100,11 +100,11 @@ class Travelling(NamedTuple):
 def of_shorts(
     db: sqlite3.Connection, author: AuthorId, shorts: Sequence[ShortId]
 ) -> list[tuple[Cid, Travelling | None]]:
-    """What short ids mean among the records of an author, and (None) among those that were retracted."""
+    """Resolve short ids to an author's records, or to None for retracted ones."""
     found: dict[ShortId, list[tuple[Cid, Travelling | None]]] = {short: [] for short in shorts}
     for cid, block, audience, scope in select_found(
         db,
-        # The plus keeps SQLite from going through all records of the author instead of the few ids.
+        # The plus makes SQLite use the id index instead of scanning the author's records.
         "SELECT id, block, audience, scope FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
         " WHERE +author = ? AND +wire UNION ALL SELECT id, NULL, NULL, NULL"
         " FROM found CROSS JOIN retracted_record ON id BETWEEN column1 AND column2",
@@ -116,7 +116,7 @@ def of_shorts(
 
 
 def travelling(db: sqlite3.Connection, cid: Cid) -> Travelling | None:
-    """A record by its id."""
+    """Read a record by id."""
     row = db.execute("SELECT block, audience, scope FROM record WHERE id = ?", (cid,)).fetchone()
     return None if row is None else Travelling(*row)
 
@@ -132,8 +132,7 @@ class Packed(NamedTuple):
 def travelling_about(
     db: sqlite3.Connection, item: Cid, *, scopes: Collection[bytes], since: int = 0
 ) -> list[Packed]:
-    """The versions of an item and the remarks on it that are public or sealed in one of these scopes, the
-    oldest first; `since` in ms since 1970."""
+    """List an item's versions and remarks that are public or in `scopes`, oldest first from `since` (ms)."""
     rows = db.execute(
         "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"
         " UNION SELECT outside.id, outside.author, outside.block, outside.scope, outside.time"
@@ -149,7 +148,7 @@ def travelling_about(
 
 
 def standing_of(db: sqlite3.Connection, author: AuthorId) -> list[Packed]:
-    """The public records that say who somebody is, and what they retracted; devices first."""
+    """List an author's public standing records, devices first."""
     kinds = ", ".join(f"'{kind}'" for kind in sorted(STANDING_KINDS))
     return [
         Packed(Cid(cid), author, block)
@@ -162,11 +161,11 @@ def standing_of(db: sqlite3.Connection, author: AuthorId) -> list[Packed]:
 
 
 def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -> list[Cid]:
-    """Ids of items, comments and shares between two byte strings; nobody names other records."""
+    """List ids in a range for the kinds that users name: items, comments and shares."""
     return [
         Cid(cid)
         for (cid,) in db.execute(
-            # The plus keeps SQLite from going through all records of these kinds instead of the few ids.
+            # The plus makes SQLite use the id index instead of scanning these kinds.
             "SELECT id FROM record WHERE id >= ? AND id <= ?"  # noqa: S608
             f" AND +kind IN ({ITEM_KIND_LIST}, 'comment', 'share') ORDER BY id LIMIT ?",
             (low, high, most),
@@ -176,13 +175,13 @@ def with_prefix(db: sqlite3.Connection, low: bytes, high: bytes, *, most: int) -
 
 @value_class
 class Filter:
-    """Which items to list; conditions are joined by AND.
+    """Conditions that listed items must all meet. Times are in ms since 1970.
 
-    `since` and `now` in ms since 1970. `audience`: public, sealed (anything else), or the name that the
-    sealed record says. `tags`: by the item's author, the user, or trusted people; with
-    `authors_tags` by the item's author alone, as whoever asks may not be allowed to know the others.
-    Without `feeds` entries of feeds are left out. `unanswered`: questions within the horizon that only their
-    author or strangers commented on.
+    - `audience`: public, sealed (any other), or a circle's name.
+    - `tags`: by the item's author, the user or trusted people.
+    - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
+    - `feeds`: include feed entries.
+    - `unanswered`: questions within the horizon that only their author or strangers commented on.
     """
 
     tags: tuple[str, ...] = ()
@@ -197,7 +196,7 @@ class Filter:
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
-    """The SQL conditions for shown heads that a filter admits, and their parameters."""
+    """Return a filter's SQL conditions on shown heads, and their parameters."""
     clauses = [
         VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
@@ -230,7 +229,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     if not wanted.feeds:
         clauses.append(NO_FEED_ENTRY)
     for tag in wanted.tags:
-        # Tags nest by "/": a tag stands for all that are below it.
+        # Tags nest by "/", and a tag includes its descendants.
         folded = tag.casefold()
         below = [folded, folded + "/", folded + "0"]
         has = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
@@ -247,7 +246,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
 def listed(
     db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
 ) -> list[Held]:
-    """Shown items, newest first; `before` is the (time, row) of the last one of the page before."""
+    """List shown items, newest first. `before` is the previous page's last (time, row)."""
     clause, values = filter_clauses(wanted)
     if before is not None:
         clause += " AND (record.time, record.rowid) < (?, ?)"
@@ -260,13 +259,13 @@ def listed(
 
 
 def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
-    """When a record that is held was signed, by its author's clock."""
+    """Return a held record's claimed time."""
     row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()
     return None if row is None else int(row[0])
 
 
 def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
-    """All versions held of an item, newest first."""
+    """List an item's held versions, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         " ORDER BY time DESC, id DESC",
@@ -276,7 +275,7 @@ def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
 
 
 def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
-    """Shown items that link to an item; those by people near come first, so that no crowd hides them."""
+    """List shown items that link to an item, near authors first so that spam cannot hide them."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
         f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",
@@ -286,7 +285,7 @@ def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
 
 
 def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> Held | None:
-    """The current one of a person's records of a kind: of those not replaced, the greatest (time, id)."""
+    """Return a person's unreplaced record of a kind with the greatest (time, id)."""
     row = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ? AND kind = ? AND understood AND NOT EXISTS"  # noqa: S608
         " (SELECT 1 FROM replaced JOIN record AS later ON later.rowid = replaced.record"
@@ -298,7 +297,7 @@ def current(db: sqlite3.Connection, author: AuthorId, kind: str) -> Held | None:
 
 
 def of_kind(db: sqlite3.Connection, kind: str, author: AuthorId | None = None) -> Iterator[Held]:
-    """All records of a kind, oldest first."""
+    """Yield a kind's records, oldest first."""
     condition = "" if author is None else " AND author = ?"
     values = (kind,) if author is None else (kind, author)
     for row in db.execute(
@@ -323,7 +322,7 @@ def counts(db: sqlite3.Connection) -> StoreCounts:
 
 
 def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """How many shown items each author has here."""
+    """Count each author's shown items."""
     return {
         AuthorId(author): count
         for author, count in db.execute(
@@ -333,8 +332,7 @@ def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
-    """How many shown items have each tag, by their authors, the user or trusted people; `author`:
-    of the items."""
+    """Count shown items, optionally one `author`'s, per tag by their author, the user or trusted people."""
     condition = "" if author is None else " AND record.author = :author"
     shown = f"record.head AND record.shown{condition}"
     return [

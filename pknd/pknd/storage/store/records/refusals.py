@@ -1,4 +1,4 @@
-"""Whether a record belongs into the store, or why not."""
+"""Rules for refusing a record."""
 
 from __future__ import annotations
 
@@ -30,8 +30,11 @@ class Status(StrEnum):
 
 @value_class
 class Outcome:
-    """`rowid`: of the record that people cite (the inner one of a sealed record). `by`: the retraction that
-    forbids the record. `removed`: how many records a retraction has deleted."""
+    """The result of an ingest.
+
+    `rowid` is the cited record's, so the inner one if sealed. `by` is the forbidding retraction. `removed`
+    counts the records that a retraction deleted.
+    """
 
     status: Status
     rowid: int = 0
@@ -41,7 +44,7 @@ class Outcome:
 
 
 class Facts:
-    """What decides about many records, read once: floors by author, authors by device."""
+    """Cache of floors, device owners and removals for a batch."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
@@ -61,7 +64,7 @@ class Facts:
         return self._authors[device]
 
     def removal_against(self, record: Record, sealed_in: Cid | None) -> Outcome | None:
-        """Why the removal of its device keeps a record out; None: it does not."""
+        """Return the refusal that a device's removal causes, if any."""
         signer = (record.author, record.by)
         if signer not in self._removed:
             self._removed[signer] = removed_at(self._db, *signer) is not None
@@ -74,7 +77,7 @@ class Facts:
 
 
 def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> Outcome | None:
-    """Why a record is not let in, apart from retractions; None: it is."""
+    """Return a record's refusal, if any, apart from retractions."""
     if record.audience is not None:
         return Outcome(Status.REFUSED, reason="it is for a circle and was not sealed")
     if inner is not None and not isinstance(record.body, Sealed):
@@ -108,7 +111,7 @@ def _device_refusal(record: Record, facts: Facts, sealed_in: Cid | None = None) 
 
 
 def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = None) -> Outcome | None:
-    """Why a record is not let in, if it or what is inside it was taken back."""
+    """Return a refusal if the record or its inner one was retracted."""
     refusal = _retraction_refusal(db, record)
     return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
 
@@ -121,9 +124,9 @@ def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | Non
         drop = drop_against(db, record)
         return None if drop is None else Outcome(Status.RETRACTED, reason=DROPPED, by=drop)
     if record.id == record.item_id:
-        # Only now is it known that the retraction came from the item's owner.
+        # This proves that the item's owner made the retraction.
         owner_has_come(db, record.item_id, record.author)
     elif record.kind in SAID_KINDS:
-        # Peers that still have it may name it again: it need not be fetched.
+        # Remember the id, so that it is not fetched from other peers.
         db.execute("INSERT OR IGNORE INTO retracted_record (id, retraction) VALUES (?, ?)", (record.id, by))
     return Outcome(Status.RETRACTED, by=by)

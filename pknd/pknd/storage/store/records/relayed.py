@@ -1,7 +1,6 @@
-"""Remarks that the author of a sealed item passes on to its readers (SPEC, Records, Relayed remarks).
+"""Remarks that a sealed item's author relays to its readers (SPEC, Records, Relayed remarks).
 
-A `relayed` record that has an effect has the remark's row in `inner`. What is still to be written follows
-from the rows held.
+An effective `relayed` record has the remark's row in `inner`. Pending work is derived from the stored rows.
 """
 
 from __future__ import annotations
@@ -23,10 +22,10 @@ from pknd.storage.store.records.retract import remark_retraction, retraction_aga
 from pknd.storage.store.social.people import device_block
 
 MOST_PASSED_ON = 100
-"""Remarks of one person on one item, earlier versions counted. Each may cost every reader 16 KB of the room
-for the item's author: 1.6 MB at most."""
+"""Remarks per person and item, including old versions. Each may use 16 KB of the item author's quota at every
+reader, so 1.6 MB in all."""
 _ENVELOPE_BYTES = 512
-"""More than the fields of a `relayed` record take beside what it carries."""
+"""Upper bound of a `relayed` record's overhead."""
 _MOST_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
 """Leaves room for one device record. The longest comment has some 10,000 bytes."""
 _REMARKS = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
@@ -42,14 +41,14 @@ PASSED_ON_BY_NEAR = (
 def opened(block: bytes) -> Relayed | None:
     """Open a `relayed` record.
 
-    Its signatures take a millisecond. Asked before the record is stored, this spares the writer that time.
+    Its signatures take a millisecond. Calling this before the write caches them for the writer.
     """
     return open_relayed(decoded(block))
 
 
 @value_class
 class Due:
-    """A remark, or the retraction of one, that is to be passed on to the `audience` of an item."""
+    """A remark or its retraction, to relay to an item's `audience`."""
 
     record: Record
     item: Cid
@@ -58,8 +57,7 @@ class Due:
 
 @value_class
 class Outdated:
-    """An own `relayed` record that is to be taken back. `retraction`: by the remark's author, if there is one
-    to pass on."""
+    """A `relayed` record of the user to retract, with the remark's own `retraction` to relay, if any."""
 
     id: Cid
     audience: str
@@ -67,8 +65,8 @@ class Outdated:
 
 
 def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]:
-    """Remarks by trusted people on own sealed items that were written for `me` and are not passed on yet."""
-    # From the few remarks to their items: own items may be many. SQLite keeps the order of a CROSS JOIN.
+    """List trusted people's unrelayed remarks for `me` on the user's sealed items."""
+    # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
         "SELECT remark.block, item.item, item.audience FROM record AS remark"  # noqa: S608
         # The own record that has dropped a first version stands in for it.
@@ -104,7 +102,7 @@ def due_remarks(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Due]
 
 
 def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[Outdated]:
-    """Own `relayed` records whose remark was taken back, replaced or voided, or whose author is blocked."""
+    """List the user's relays of retracted, replaced or void remarks, or of blocked authors."""
     rows = db.execute(
         "SELECT passed.block, remark.rowid IS NOT NULL FROM record AS passed"
         " LEFT JOIN record AS remark ON remark.rowid = passed.inner"
@@ -129,7 +127,7 @@ def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[
 
 
 def is_passed_on(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
-    """Whether an own record passes on this one."""
+    """Tell whether the user relays a record."""
     row = db.execute(
         "SELECT 1 FROM record AS said JOIN record AS passed ON passed.inner = said.rowid"
         " WHERE said.id = ? AND passed.kind = ? AND passed.author = ?",
@@ -139,7 +137,7 @@ def is_passed_on(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
 
 
 def name_passed_on(db: sqlite3.Connection, author: AuthorId) -> str | None:
-    """The name that came last with a person's remarks: what they claim to be called."""
+    """Return the claimed name last relayed with a person's remarks."""
     rows = db.execute(
         "SELECT passed.block FROM record AS said CROSS JOIN record AS passed ON passed.inner = said.rowid"
         " WHERE said.author = ? AND passed.kind = ? ORDER BY passed.time DESC, passed.id DESC",
@@ -150,13 +148,13 @@ def name_passed_on(db: sqlite3.Connection, author: AuthorId) -> str | None:
 
 
 def passed_on_by(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
-    """The people who pass a remark on."""
+    """Return a remark's relayers."""
     rows = db.execute("SELECT author FROM record WHERE inner = ? AND kind = ?", (rowid, KIND))
     return {AuthorId(author) for (author,) in rows}
 
 
 def vouching_for(db: sqlite3.Connection, remark: Record) -> Sequence[Record]:
-    """The records that go with a remark: the device that signed it, and the author's name where it fits."""
+    """Return the device records to relay with a remark, and its author's profile if it fits."""
     profile = current(db, remark.author, "profile")
     if profile is not None:
         others = _with_devices(db, remark, profile.record)
@@ -173,7 +171,7 @@ def _with_devices(db: sqlite3.Connection, remark: Record, *others: Record) -> Se
 
 
 def _taken_back(db: sqlite3.Connection, me: AuthorId, record: Record) -> Record | None:
-    """The retraction of the remark that a `relayed` record carries."""
+    """Find the retraction of a relayed remark."""
     relayed = open_relayed(record, is_verified=True)
     if relayed is None or isinstance(relayed.remark.body, Retraction):
         return None
@@ -184,7 +182,7 @@ def _taken_back(db: sqlite3.Connection, me: AuthorId, record: Record) -> Record 
 
 
 def _carries_void(db: sqlite3.Connection, record: Record) -> bool:
-    """Readers who do not know the remark's author never hear that its device was removed."""
+    """Tell whether a relayed remark is void. Its readers may never hear of the device's removal."""
     relayed = open_relayed(record, is_verified=True)
     return relayed is not None and is_void(db, relayed.remark)
 

@@ -1,11 +1,11 @@
-"""Remarks about items: which of them count, and how they are read (SPEC, Records, Remarks).
+"""Validity and lookup of remarks on items (SPEC, Records, Remarks).
 
-`shown` of a remark follows from the records held alone, whatever the order in which they came:
+A remark's `shown` depends only on the held records, not on their order of arrival:
 
-- A remark does not count once another one of its kind by the same author names it in `replaces`.
-- Of the other ratings, taggings and shares of one item by one author, the newest by (time, id) counts.
+- A remark does not count once one of the same kind and author `replaces` it.
+- Of an author's other ratings, taggings and shares of an item, the newest by (time, id) counts.
 
-Only `pknd.storage.store.records.ingest` and `pknd.storage.store.records.removal` change it.
+Only the modules `ingest` and `removal` change it.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ from pknd.storage.store.records.lookup import (
 )
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
-"""SQL for remarks, in the words of the partial index on them."""
+"""SQL for remarks, which must match their partial index."""
 _SAID = ", ".join(f"'{kind}'" for kind in sorted(SAID_KINDS))
-# CROSS keeps the order: the other way round all remarks by the author would be read.
+# CROSS fixes the join order. The reverse would read all the author's remarks.
 _REPLACED = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.author = record.author AND later.kind = record.kind"
@@ -47,12 +47,12 @@ _TIMELY = (
 
 
 def name_of(remark: Record) -> Cid:
-    """The id of a remark's first version, by which all its versions are known."""
+    """Return the id of a remark's first version, which names all versions."""
     return remark.replaces[0] if remark.replaces else remark.id
 
 
 def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
-    """Note what a stored remark says, and which remarks count now."""
+    """Index a stored remark, and update which remarks count."""
     if isinstance(remark.body, Tagging):
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
@@ -62,7 +62,7 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
 
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
-    """Set `shown` of the remarks that may count, or no longer do, since this one came or went."""
+    """Update `shown` of the remarks affected by adding or removing this one."""
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)
         rows = db.execute(
@@ -87,7 +87,7 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
 
 
 def _note_rating(db: sqlite3.Connection, rowid: int, *, counts: bool) -> None:
-    """Keep the values of the ratings that count where many are read at once."""
+    """Mirror counting ratings in table `rating`, for bulk reads."""
     held = get_row(db, rowid) if counts else None
     if held is None:
         db.execute("DELETE FROM rating WHERE record = ?", (rowid,))
@@ -106,8 +106,7 @@ def _note_rating(db: sqlite3.Connection, rowid: int, *, counts: bool) -> None:
 
 
 def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
-    """Find row, id and kind of an author's remark and of the versions that replace it. A record that passes a
-    remark on is named like one."""
+    """Find row, id and kind of an author's remark or relay, and of the versions that replace it."""
     rows = db.execute(
         f"SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN ({_SAID}) AND rowid IN"  # noqa: S608
         " (SELECT rowid FROM record WHERE id = ? UNION ALL SELECT record FROM replaced WHERE old = ?)",
@@ -117,14 +116,14 @@ def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tu
 
 
 def current_remark(db: sqlite3.Connection, held: Held) -> Held:
-    """The version of a remark that counts, given any of them."""
+    """Return the current version of a remark."""
     named = remarks_named(db, name_of(held.record), held.record.author)
     found = [one for rowid, _, _ in named if (one := get_row(db, rowid)) is not None and one.shown]
     return max(found, key=lambda one: (one.record.time, one.record.id), default=held)
 
 
 def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[Held]:
-    """All versions held of an author's remarks of a kind on an item, the newest first."""
+    """List all held versions of an author's remarks of a kind on an item, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608
         " AND understood ORDER BY shown DESC, time DESC, id DESC",
@@ -135,9 +134,11 @@ def own_remarks(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) 
 
 @value_class
 class Remarks:
-    """The remarks on an item that count, the oldest first. Taggings and ratings are by the user, by people
-    near, and in circles. `rated` is the number and the sum of the ratings; `ratings` has author and value of
-    the newest, the newest first."""
+    """The remarks that count for an item, oldest first.
+
+    Taggings and ratings are by the user, near people and circle members. `rated` is the ratings' (count,
+    sum). `ratings` has the latest (author, value) pairs, newest first.
+    """
 
     comments: tuple[Held, ...]
     shares: tuple[Held, ...]
@@ -177,7 +178,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
 
 
 def times_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, int]:
-    """When those of the records that are held were written."""
+    """Map held records to their claimed times."""
     found = {}
     for cid in ids:
         row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()

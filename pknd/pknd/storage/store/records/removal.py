@@ -1,4 +1,4 @@
-"""Taking records out: with their sums, index entries, and the blocks that nothing else needs."""
+"""Deletion of records with their sums, index entries and unshared blocks."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from pknd.storage.store.records.versions import refresh_item
 
 @value_class
 class Removal:
-    """How many records went; files of blocks follow once the transaction is committed."""
+    """The number of deleted records. Their block files are deleted after the commit."""
 
     records: int = 0
 
 
 def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
-    """Delete records; with an inner record go the sealed ones around it, with the last of those the inner."""
+    """Delete records with their sealed wrappers. An inner record goes with its last wrapper."""
     removed = 0
     blocks: set[bytes] = set()
     items: set[bytes] = set()
@@ -43,7 +43,7 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
 
 
 def remove_expired(db: sqlite3.Connection, *, now: int, limit: int) -> Removal:
-    """Delete records whose time has run out (`now` in ms), at most `limit` at once."""
+    """Delete up to `limit` records that expired by `now` (ms)."""
     rows = db.execute(
         "SELECT rowid FROM record WHERE expires IS NOT NULL AND expires <= ? AND wire LIMIT ?", (now, limit)
     )
@@ -51,7 +51,7 @@ def remove_expired(db: sqlite3.Connection, *, now: int, limit: int) -> Removal:
 
 
 def drop_payload(db: sqlite3.Connection, rowid: int) -> int:
-    """Delete the content of a record's payload that no other record needs; the bytes that this frees."""
+    """Delete a payload's unshared blocks, and return the bytes freed."""
     blocks = {cid for (cid,) in db.execute("SELECT cid FROM block_use WHERE record = ?", (rowid,))}
     db.execute("DELETE FROM block_use WHERE record = ?", (rowid,))
     db.execute("UPDATE payload SET complete = 0 WHERE record = ?", (rowid,))
@@ -59,11 +59,9 @@ def drop_payload(db: sqlite3.Connection, rowid: int) -> int:
 
 
 def _parts(db: sqlite3.Connection, rowid: int) -> list[int]:
-    """The rows that go with one: what is sealed around it, and what is inside and in no other record.
+    """List a row with its sealed wrappers and unshared inner rows, outermost first.
 
-    Outer rows come before the inner ones that they refer to.
-
-    A `relayed` record is its own author's, and stays when the remark in it goes.
+    A `relayed` wrapper belongs to its own author, and outlasts its remark.
     """
     row = db.execute("SELECT inner FROM record WHERE rowid = ?", (rowid,)).fetchone()
     if row is None:
@@ -95,7 +93,7 @@ def _remove(
     wire, period = db.execute("SELECT wire, period FROM record WHERE rowid = ?", (rowid,)).fetchone()
     if wire:
         take_from_sum(db, PeriodRow(held.scope, record.author, period), record.id, len(record.block))
-    # What is left around it is a `relayed` record.
+    # Any remaining wrapper is a `relayed` record.
     db.execute("UPDATE record SET inner = NULL WHERE inner = ?", (rowid,))
     db.execute("DELETE FROM record WHERE rowid = ?", (rowid,))
 

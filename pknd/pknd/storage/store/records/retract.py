@@ -1,4 +1,4 @@
-"""Retraction: what its author takes back is deleted here, and never let in again (SPEC, Records)."""
+"""Deletion and permanent refusal of retracted records (SPEC, Records)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pknd.storage.store.sources.source_files import forget_sources
 
 
 def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> Cid | None:
-    """The retraction that forbids a version of `item` by `author`: the author's own, or the owner's."""
+    """Find the author's or owner's retraction that forbids `author`'s versions of `item`."""
     row = db.execute(
         "SELECT retraction FROM retracted WHERE item = ? AND (author = ? OR owner) LIMIT 1", (item, author)
     ).fetchone()
@@ -29,7 +29,7 @@ def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> C
 
 
 def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """The retraction by which a remark's author took it back, by its own id or that of an earlier version."""
+    """Find the author's retraction of a remark or of an earlier version."""
     if record.kind == HIDDEN and (about := about_of(record)) is not None:
         return retraction_of(db, about) or retraction_against(db, about, record.author)
     if record.kind not in SAID_KINDS:
@@ -44,7 +44,7 @@ def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
 
 
 def retraction_of(db: sqlite3.Connection, cid: Cid) -> Cid | None:
-    """The retraction that is the answer to whoever asks for an id: of an item, or of a deleted version."""
+    """Find the retraction that answers a request for a deleted item or version."""
     row = db.execute(
         "SELECT retraction FROM retracted_record WHERE id = ?1"
         " UNION ALL SELECT retraction FROM retracted WHERE item = ?1 AND owner LIMIT 1",
@@ -54,9 +54,11 @@ def retraction_of(db: sqlite3.Connection, cid: Cid) -> Cid | None:
 
 
 def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> Removal:
-    """Delete what a retraction names: by the item's owner all versions and all that is about the item, by
-    anybody else only what is their own. Of a remark, all versions by the author of the retraction. Remembered
-    for good."""
+    """Apply a retraction, and remember it permanently.
+
+    The item's owner deletes all versions and remarks, and other authors only their own. For a remark, it
+    deletes all versions by the retraction's author.
+    """
     owner = proven_owner(db, item) == retraction.author
     db.execute(
         "INSERT INTO retracted (item, author, retraction, owner) VALUES (?, ?, ?, ?)"
@@ -72,7 +74,7 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
-    """Let in again what a deleted retraction forbade, unless its author has written another one."""
+    """Lift a deleted retraction's ban, unless its author has written another."""
     other = db.execute(
         "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
         (retraction.item, retraction.author),
@@ -87,9 +89,9 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
 
 
 def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> None:
-    """Remember the own records that a device takes back of itself, with the sealed ones around them.
+    """Remember the user's records that their own device retracts, with their sealed wrappers.
 
-    If a thief did it, the removal of the device has to list them, or nobody could bring them back.
+    If a thief did it, the device's removal must list them so that they can be restored.
     """
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
@@ -99,8 +101,7 @@ def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> 
 
 
 def owner_has_come(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
-    """The first version of a retracted item was met: the retraction is its owner's, so others' versions of
-    the item go as well."""
+    """Extend a retraction to all versions, once the first version proves its author the owner."""
     changed = db.execute(
         "UPDATE retracted SET owner = 1 WHERE item = ? AND author = ? AND NOT owner", (item, author)
     ).rowcount

@@ -1,8 +1,7 @@
-"""How rows of sums change with each commit, whoever changed them, for those who keep roots over them.
+"""Notification of each commit's changes to period sums, for the kept roots.
 
-Triggers on the writer's connection note what a row was before a transaction touched it; before the commit
-the news are made from that and from what it is then. They reach the listener before anything else is said of
-the commit.
+Triggers on the writer's connection save a row's old value, which is compared with the new one before the
+commit. The listener gets the changes before any other notice of that commit.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ from pkn_protocol.values import value_class
 
 _TRIES = 25
 _PAUSE_SECONDS = 0.004
-"""Commits take some milliseconds for their fsync; a snapshot between two of them is soon found."""
+"""A commit's fsync takes a few milliseconds, so a retry soon falls between two."""
 
 _NOTES = (
     "CREATE TEMP TABLE row_before (scope, author, period, count, value, PRIMARY KEY (scope, author, period))",
     "CREATE TEMP TABLE floor_touched (author PRIMARY KEY)",
-    # Before an insert, since OR REPLACE deletes without telling. Conditions instead of OR IGNORE, which the
-    # statement that pulls a trigger overrides.
+    # BEFORE INSERT, since OR REPLACE deletes without a trigger. Conditions replace OR IGNORE, which the
+    # triggering statement would override.
     """CREATE TEMP TRIGGER row_inserted BEFORE INSERT ON main.period_sum
         WHEN NOT EXISTS (SELECT 1 FROM row_before
                          WHERE (scope, author, period) = (NEW.scope, NEW.author, NEW.period))
@@ -54,7 +53,7 @@ _NOTES = (
 
 @value_class
 class RowNews:
-    """What one commit changed. `version` counts the commits that changed rows since the store was opened."""
+    """One commit's changes. `version` counts the commits that changed rows since the store was opened."""
 
     version: int
     rows: tuple[RowChange, ...]
@@ -62,14 +61,13 @@ class RowNews:
 
 
 class RowFeed:
-    """Belongs to the writer's thread, but for `watch` and `version_of`."""
+    """Notifier in the writer's thread. Other threads may call `watch` and `version_of`."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         for statement in _NOTES:
             connection.execute(statement)
-        # Numbers of the commit that is begun, and of the last that is done: between them a snapshot may or
-        # may not contain it.
+        # The last started and finished commits. While they differ, a snapshot's version is uncertain.
         self._begun = 0
         self._done = 0
         self._news: RowNews | None = None
@@ -82,13 +80,13 @@ class RowFeed:
         loop = asyncio.get_running_loop()
 
         def tell(news: RowNews) -> None:
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody listens any more
+            with contextlib.suppress(RuntimeError):  # a closed loop has no listener
                 loop.call_soon_threadsafe(listener, news)
 
         self._at, self._tell = at, tell
 
     def before_commit(self) -> None:
-        """Inside the transaction. Raises sqlite3.Error."""
+        """Collect the changes within the transaction. Raises sqlite3.Error."""
         db = self._connection
         touched = db.execute(
             "SELECT b.scope, b.author, b.period, b.count, b.value, coalesce(s.count, 0), s.value"
@@ -112,11 +110,11 @@ class RowFeed:
             self._tell(news)
 
     def failed(self) -> None:
-        """The transaction was undone, and what was noted of it with it."""
+        """Discard the changes of a rolled-back transaction."""
         self._begun, self._news = self._done, None
 
     def version_of(self, db: sqlite3.Connection) -> int | None:
-        """Of a reader's snapshot, which is made anew until that can be told; before anything else is read."""
+        """Return a snapshot's version, renewing it while that is uncertain. Call this before any read."""
         for _ in range(_TRIES):
             done = self._done
             db.execute("SELECT 1 FROM period_sum LIMIT 1").fetchone()

@@ -1,4 +1,4 @@
-"""The sums of periods, kept with each record, and read as of an instant (SPEC, Sync)."""
+"""Incrementally updated period sums, read as of an instant (SPEC, Sync)."""
 
 from __future__ import annotations
 
@@ -20,30 +20,30 @@ class PeriodRow:
 
 
 def add_to_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: int) -> None:
-    """A record of `size` bytes came."""
+    """Add a record of `size` bytes."""
     _change(db, row, +1, sum_of([cid]).value, +size)
 
 
 def add_many_to_sum(db: sqlite3.Connection, row: PeriodRow, ids: list[Cid], size: int) -> None:
-    """Records of `size` bytes together came."""
+    """Add records of `size` bytes in all."""
     _change(db, row, len(ids), sum_of(ids).value, size)
 
 
 def take_from_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: int) -> None:
-    """A record of `size` bytes went."""
+    """Subtract a record of `size` bytes."""
     _change(db, row, -1, -sum_of([cid]).value, -size)
 
 
 @value_class
 class HeldAmount:
-    """How much of an author travels, apart from what is standing: records, and bytes of their blocks."""
+    """Number and bytes of an author's wire records, except standing ones."""
 
     records: int
     bytes: int
 
 
 def held_of(db: sqlite3.Connection, author: AuthorId) -> HeldAmount:
-    """What counts for an author's quota."""
+    """Return an author's quota usage."""
     count, size = db.execute(
         "SELECT coalesce(sum(count), 0), coalesce(sum(bytes), 0) FROM period_sum"
         " WHERE author = ? AND period <> ?",
@@ -53,7 +53,7 @@ def held_of(db: sqlite3.Connection, author: AuthorId) -> HeldAmount:
 
 
 def is_uneven(db: sqlite3.Connection, author: AuthorId, at: int) -> bool:
-    """Whether an author has records that do not count at an instant: then kept sums are to be corrected."""
+    """Tell whether an author has expired or future records at an instant, so that sums need correcting."""
     return any(
         db.execute(question, (author, at)).fetchone() is not None
         for question in (
@@ -71,11 +71,10 @@ def sums_at(
     at: int,
     floor: tuple[int, Cid] | None,
 ) -> dict[PeriodRow, PeriodSum]:
-    """The sums of an author's periods that have records at an instant, from a floor on.
+    """Return the sums of an author's non-empty periods at an instant, from a floor on.
 
-    Whole periods come from the kept sums, corrected for the few records that have expired by the instant or
-    lie ahead of it; the one period that the floor cuts is summed from its ids. Standing records have no
-    floor.
+    Stored sums are corrected for expired and future records. The period that the floor cuts is summed from
+    its ids. Standing records have no floor.
     """
     found: dict[PeriodRow, PeriodSum] = {}
     for scope in scopes:
@@ -83,7 +82,7 @@ def sums_at(
             "SELECT period, count, value FROM period_sum WHERE scope = ? AND author = ?", (scope, author)
         ):
             found[PeriodRow(scope, author, period)] = PeriodSum.from_bytes(count, value)
-        # Two parts, each with an index of its own: an OR would read all records of the author.
+        # Each half of the UNION has an index. An OR would read all the author's records.
         for period, cid in db.execute(
             "SELECT period, id FROM record WHERE wire AND scope = ?1 AND author = ?2 AND time > ?3"
             " UNION ALL SELECT period, id FROM record WHERE wire AND scope = ?1 AND author = ?2"
@@ -118,7 +117,7 @@ def _cut(
 def ids_of_row(
     db: sqlite3.Connection, row: PeriodRow, *, at: int, floor: tuple[int, Cid] | None
 ) -> list[Cid]:
-    """The ids of a period at an instant, newest first, from a floor on."""
+    """List a period's ids at an instant, newest first, from a floor on."""
     low = (0, b"") if floor is None or row.period == STANDING_PERIOD else floor
     return [
         Cid(cid)

@@ -1,13 +1,13 @@
-"""Which versions of an item are shown, and which of those are its heads (SPEC, On disk, Invariants).
+"""Rules for an item's shown versions and heads (SPEC, On disk, Invariants).
 
-Both are functions of the records held and of the authors near the reader, whatever the order of arrival:
+Both depend on the held records and the near authors, not on the order of arrival:
 
-- A version is shown if it is understood and was written by the item's owner or, once the owner has made it a
-  page, by somebody near. While the owner is not known, nobody can be called a stranger to the item.
-- A shown version is a head unless another shown version replaces it that is by the same author, or by
-  somebody near who is the owner or continues a page.
+- An understood version is shown if the item's owner wrote it. Near authors count too once the owner has made
+  it a page. While the owner is unknown, all authors count.
+- A shown version is a head unless a shown version replaces it. That one must be by the same author, or by a
+  near author who is the owner or continues a page.
 
-Within a named circle all writers count as near. Only heads are documents of the search index.
+Within a named circle all writers count as near. Only heads are indexed for search.
 """
 
 from __future__ import annotations
@@ -48,10 +48,9 @@ def refresh_item(
     near: Collection[AuthorId] = (),
     texts: Mapping[int, Sketch] = MappingProxyType({}),
 ) -> None:
-    """Set `head` and `shown` of all versions of an item, and the index with them.
+    """Update `head`, `shown` and the index for all versions of an item.
 
-    `near`: authors near the reader beside those of table `near`. `texts` has all stems of texts, by row,
-    where they are at hand.
+    `near` adds to the authors in table `near`. `texts` has all stems of available texts, by row.
     """
     versions = [
         _Version(*row)
@@ -81,9 +80,9 @@ def head_times(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, int]]:
 
 
 def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
-    """Say whose versions of others' pages count from now on; how many pages were looked at again.
+    """Set the authors whose versions of others' pages count, and return the number of refreshed pages.
 
-    To be called whenever trust or a vouch changes.
+    Call this whenever trust or a vouch changes.
     """
     wanted = {bytes(author) for author in authors}
     held = {author for (author,) in db.execute("SELECT author FROM near")}
@@ -141,7 +140,7 @@ def _replaced(
 
 
 def _may_follow(earlier: _Version, later: _Version, near: frozenset[bytes]) -> bool:
-    """Whether a version counts as a later one: by the same author, or on a page by somebody near."""
+    """Tell whether a version is by the same author, or by a near one on a page."""
     return later.author == earlier.author or (
         later.kind == earlier.kind == _PAGE and _is_near(earlier, later, near)
     )
