@@ -11,8 +11,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = [ROOT / name for name in ("protocol/pkn_protocol", "pknd/pknd", "cli/pkn_cli", "cli/pkn_client")]
 FILES = {"", ".py", ".md", ".cddl", ".mjs", ".txt"}
 """Endings of names in the repository; those of a home, as `keys/author.key`, have others."""
-EXAMPLES = {"NAME.earlier-1.md", "plan-LAPTOP.md", "text/plain"}
-"""Users' files and media types that look like names in the repository."""
+EXAMPLES = {"NAME.earlier-1.md", "plan-LAPTOP.md", "text/plain", "wiring.py"}
+"""Names of no single file here: users' files, a media type, and the module that each wing has."""
 PAGES = sorted(
     str(page.relative_to(ROOT))
     for pattern in ("*.md", "docs/**/*.md", "tests/vectors/*.md")
