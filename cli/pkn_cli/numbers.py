@@ -6,7 +6,6 @@ ids are kept, one file for each terminal, in the home. A list that goes to a pip
 
 from __future__ import annotations
 
-import os
 import re
 import sys
 import time
@@ -17,6 +16,8 @@ from typing import TextIO
 
 from pkn_cli.failures import Failure
 from pkn_cli.output.terminal import is_terminal
+from pkn_cli.saving import replace_file
+from pkn_client.system import terminal_name
 
 MOST_LINES = 999
 _NUMBER = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
@@ -65,14 +66,10 @@ def _remember(home: Path, kind: str, ids: Sequence[str]) -> bool:
     if terminal is None or not ids:
         return False
     kept = home / _FOLDER / terminal
-    written = kept.with_suffix(".new")
     try:
         kept.parent.mkdir(mode=0o700, exist_ok=True)
         _remove_old(kept.parent)
-        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
-        with os.fdopen(os.open(written, flags, 0o600), "w", encoding="ascii") as file:
-            file.write("\n".join([kind, *ids[:MOST_LINES]]))
-        written.replace(kept)
+        replace_file(kept, ["\n".join([kind, *ids[:MOST_LINES]]).encode("ascii")], 0o600, sync=False)
     except (OSError, UnicodeError):
         # An earlier list would give the numbers another meaning than the screen shows.
         with suppress(OSError):
@@ -115,16 +112,5 @@ def _terminal(*streams: TextIO) -> str | None:
     for stream in streams:
         with suppress(OSError, ValueError):
             if is_terminal(stream):
-                session = os.getsid(0)
-                device = os.ttyname(stream.fileno()).removeprefix("/dev/").replace("/", "-")
-                return f"{device}-{session}-{_begin_of(session)}"
+                return terminal_name(stream.fileno())
     return None
-
-
-def _begin_of(process: int) -> str:
-    """Return the start time of a process on Linux, since process ids and terminal names are used again."""
-    try:
-        # proc(5): starttime is field 22, the 20th behind the name, which ends with the last parenthesis.
-        return Path(f"/proc/{process}/stat").read_text("ascii", "replace").rpartition(")")[2].split()[19]
-    except (OSError, IndexError):
-        return ""

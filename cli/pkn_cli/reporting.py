@@ -133,4 +133,4 @@ def _survive_narrow_encodings() -> None:
 def _silence_stdout() -> None:
     """Point stdout to the null device, so that the interpreter's last flush does not fail."""
     with suppress(OSError):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # noqa: TID251 - every system has it

@@ -49,14 +49,14 @@ def save(target: str, pieces: Iterable[bytes]) -> None:
     if not path.parent.is_dir():
         raise Failure("no-such-folder", f"there is no folder '{path.parent}'", "create it first")
     # Through a link to its target, as any editor would.
-    _replace(Path(os.path.realpath(path)), pieces, mode)
+    replace_file(Path(os.path.realpath(path)), pieces, mode)
 
 
 def save_new(name: str, pieces: Iterable[bytes]) -> str:
     """Write `pieces` to a new file in the working folder, and return its name, which may have a number."""
     part = Path(f".{name[:_STEM_CHARS]}.{os.getpid()}.new")
     try:
-        _replace(part, pieces, None)
+        replace_file(part, pieces, None)
         stem, ending = Path(name).stem, Path(name).suffix
         for number in range(1, _MOST_NUMBERED):
             path = Path(name if number == 1 else f"{stem} ({number}){ending}")
@@ -91,7 +91,8 @@ def safe_name(name: str, ending: str = "") -> str:
     return (stem.encode()[:room].decode("utf-8", "ignore").rstrip(" .") or "item") + own
 
 
-def _replace(path: Path, pieces: Iterable[bytes], mode: int | None) -> None:
+def replace_file(path: Path, pieces: Iterable[bytes], mode: int | None, *, sync: bool = True) -> None:
+    """Write a file whole or not at all. With `sync` it survives a power cut."""
     part = path.with_name(f".{path.name[:_STEM_CHARS]}.{os.getpid()}.part")
     try:
         with part.open("xb") as file:
@@ -99,12 +100,15 @@ def _replace(path: Path, pieces: Iterable[bytes], mode: int | None) -> None:
                 os.fchmod(file.fileno(), stat.S_IMODE(mode))
             file.writelines(pieces)
             file.flush()
-            _sync(file.fileno())
+            if sync:
+                _sync(file.fileno())
         part.replace(path)
     except BaseException:
         with suppress(FileNotFoundError):
             part.unlink()
         raise
+    if not sync:
+        return
     folder = os.open(path.parent, os.O_RDONLY)
     try:
         _sync(folder)

@@ -16,6 +16,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
+from pkn_client import system
 from pkn_protocol.control.status import SHUT_DOWN, STATUS
 
 # Time for a cold disk, or for converting an older store. A normal start takes less than a second.
@@ -175,25 +176,8 @@ def stop_daemon(app: App) -> int | None:
 def wait_for_end(pid: int) -> bool:
     """Wait until a process has ended. Return False if it still runs after `STOP_SECONDS`."""
     deadline = time.monotonic() + STOP_SECONDS
-    while _is_alive(pid):
+    while system.is_running(pid):
         if time.monotonic() > deadline:
             return False
         time.sleep(_PAUSE_SECONDS)
     return True
-
-
-def _is_alive(pid: int) -> bool:
-    try:
-        os.kill(pid, 0)
-    except ProcessLookupError:
-        return False
-    except PermissionError:
-        # Another user's process has this number by now.
-        return False
-    try:
-        # proc(5): "pid (name) state"; the name may hold spaces and parentheses. Z has ended and waits to be
-        # collected, which in a container without an init may take for ever.
-        return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[:1] != [b"Z"]
-    except FileNotFoundError:
-        # No /proc (macOS), or it ended just now: then the next round sees it.
-        return True

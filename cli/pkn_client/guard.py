@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import signal
 import threading
 from collections.abc import Callable
 
 from pkn_client.errors import Error
+from pkn_client.system import ignore_interrupts
 
 # Silence before the first probe, and the time for its answer. After both the user gets a message.
 _QUIET_SECONDS = 2.5
@@ -51,8 +51,7 @@ class Guard:
         self._progress += 1
 
     def _watch(self) -> None:
-        # Ctrl-C is for the main thread, which waits for the daemon.
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+        ignore_interrupts()
         seen, silent = 0, 0
         while not self._over.wait(_QUIET_SECONDS):
             if self._progress != seen or self._answers() or self._progress != seen:

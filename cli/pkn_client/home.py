@@ -6,6 +6,7 @@ import os
 import sys
 from pathlib import Path
 
+from pkn_client.system import user_id
 from pkn_protocol.control.socket_rules import socket_path
 
 _USUAL_FOLDERS = {"linux": "~/.local/share/pkn", "darwin": "~/Library/Application Support/pkn"}
@@ -29,4 +30,4 @@ def _data_folder() -> str:
 
 def control_socket(home: Path) -> Path:
     """Return the socket on which the daemon of a home listens for commands."""
-    return Path(socket_path(str(home), os.geteuid()))
+    return Path(socket_path(str(home), user_id()))

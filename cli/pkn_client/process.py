@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
+
+from pkn_client.system import is_running
 
 # pknd's lock on the home, which holds its process id.
 _LOCK = "lock"
@@ -16,8 +17,9 @@ def daemon_process(home: Path) -> int | None:
     """
     try:
         pid = int((home / _LOCK).read_bytes()[:20])
-        os.kill(pid, 0)
-    except (OSError, ValueError, OverflowError):
+    except (OSError, ValueError):
+        return None
+    if not is_running(pid):
         return None
     try:
         # Another program may have this number by now.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import socket
 import stat
 import sys
@@ -19,6 +18,7 @@ from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
 from pkn_client.home import control_socket
 from pkn_client.process import daemon_process
 from pkn_client.reply import Reply
+from pkn_client.system import user_id
 from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket, check_folder, check_peer
 from pkn_protocol.http_heads import BadReply, request_head
@@ -264,7 +264,7 @@ class _Connection:
     """HTTP connection over the Unix socket, after both safety checks of the control API."""
 
     def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # noqa: TID251
         self._incoming = self._socket.makefile("rb")
         self._home = home
         self._path = path
@@ -272,7 +272,7 @@ class _Connection:
         self._seconds = seconds
 
     def connect(self) -> None:
-        user = os.geteuid()
+        user = user_id()
         try:
             about = self._path.parent.lstat()
             self._path.lstat()

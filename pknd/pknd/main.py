@@ -8,7 +8,6 @@ import contextlib
 import gc
 import json
 import os
-import resource
 import signal
 import sys
 import threading
@@ -22,8 +21,10 @@ from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
+from pknd.base.system import (
+    allow_open_files,
+)
 from pknd.base.threads import share_one_heap
-from pknd.formats.http_client.authorities import authorities_unread
 from pknd.storage.backup.placement import finish_placing
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
@@ -57,7 +58,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     given = _parser().parse_args(arguments)
     os.umask(_PRIVATE_UMASK)
     share_one_heap()
-    _allow_open_files()
+    allow_open_files(_OPEN_FILES)
     try:
         # Before there is a home: wrong words change nothing.
         seed = _read_words() if given.recover or given.new_key else None
@@ -124,14 +125,6 @@ def _join(home: Home, invitation: Invitation) -> None:
     asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
 
 
-def _allow_open_files() -> None:
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if 0 <= soft < _OPEN_FILES:
-        wanted = _OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, _OPEN_FILES)
-        with contextlib.suppress(OSError, ValueError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
-
-
 def load_daemon() -> Run:
     """Load the modules of the daemon, and return its function."""
     # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
@@ -139,8 +132,7 @@ def load_daemon() -> Run:
     # Modules are no garbage.
     gc.disable()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
-    with authorities_unread():
-        from pknd.daemon import run
+    from pknd.daemon import run
 
     # What was loaded stays. When much has come, the collector would go through all of it, and for 40 ms
     # nothing else could run.

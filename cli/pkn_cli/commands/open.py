@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.saving import safe_name, save
+from pkn_client.system import user_id
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
 
 _PREFIX = "pkn-open-"
@@ -136,7 +136,7 @@ def _tidy() -> None:
     for folder in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
         with suppress(OSError):
             about = folder.lstat()
-            if about.st_uid == os.getuid() and about.st_mtime < time.time() - _KEPT_SECONDS:
+            if about.st_uid == user_id() and about.st_mtime < time.time() - _KEPT_SECONDS:
                 shutil.rmtree(folder)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 import sys
 import threading
 from collections.abc import Iterable, Iterator
@@ -12,6 +11,7 @@ from typing import Self
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import clip, is_terminal
+from pkn_client.system import ignore_interrupts
 
 _PATIENCE_SECONDS = 0.5
 _REDRAW_SECONDS = 0.1
@@ -74,8 +74,7 @@ class StatusLine:
             self._thread = None
 
     def _draw(self) -> None:
-        # Ctrl-C is for the main thread, which waits for the daemon.
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+        ignore_interrupts()
         drawn = None
         wait = _PATIENCE_SECONDS
         while not self._over.wait(wait):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import plistlib
 from collections.abc import Sequence
 from contextlib import suppress
@@ -10,12 +9,13 @@ from pathlib import Path
 
 from pkn_cli.failures import Failure
 from pkn_cli.service.calls import call
+from pkn_client.system import user_id
 
 
 class Launchd:
     def __init__(self, name: str) -> None:
         self._label = f"org.pkn.{name}"
-        self._domain = f"gui/{os.getuid()}"
+        self._domain = f"gui/{user_id()}"
 
     @property
     def file(self) -> Path:

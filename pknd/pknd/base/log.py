@@ -27,6 +27,9 @@ from typing import IO
 
 from pkn_protocol.control.status import Alert, LogEntry, LogLevel
 from pknd.base.advice import in_words
+from pknd.base.disk import (
+    open_descriptor,
+)
 
 Field = str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
 
@@ -194,8 +197,8 @@ class _File(logging.handlers.RotatingFileHandler):
         super().__init__(path, maxBytes=FILE_BYTES, backupCount=OLD_FILES, encoding="utf-8")
 
     def _open(self) -> TextIOWrapper:
-        flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC | os.O_NOFOLLOW
-        descriptor = os.open(self.baseFilename, flags, 0o600)
+        flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
+        descriptor = open_descriptor(self.baseFilename, flags, follow_link=False)
         return os.fdopen(descriptor, "a", encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's

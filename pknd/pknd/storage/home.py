@@ -11,6 +11,9 @@ from platformdirs import user_data_dir
 from pkn_protocol.control.socket_rules import socket_path
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.base.system import (
+    user_id,
+)
 from pknd.storage.store.engine.lock import LOCK_NAME
 
 _FOLDER_MODE = 0o700
@@ -57,7 +60,7 @@ class Home:
     @property
     def socket(self) -> Path:
         """Path of the control socket: in the home, or for a long path in a runtime folder named after it."""
-        return Path(socket_path(str(self.folder), os.geteuid()))
+        return Path(socket_path(str(self.folder), user_id()))
 
 
 def home_folder(given: str | None) -> Path:
@@ -86,7 +89,7 @@ def open_home(folder: Path) -> Home:
             f"the home {folder} cannot be used: {error.strerror}",
             "check its owner, or name another with --home",
         ) from error
-    if about.st_uid != os.geteuid():
+    if about.st_uid != user_id():
         raise HomeUnusable(f"{folder} belongs to another user", "name a folder of your own with --home")
     if stat.S_IMODE(about.st_mode) != _FOLDER_MODE:
         if names and not names & _SIGNS:

@@ -21,6 +21,7 @@ from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.services import Services
+from pknd.base.system import user_id
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
 from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
@@ -90,7 +91,7 @@ def bind(path: Path) -> socket.socket:
             mode=about.st_mode,
             owner=about.st_uid,
             is_link=not stat.S_ISDIR(about.st_mode),
-            user_id=os.geteuid(),
+            user_id=user_id(),
         )
     except UnsafeSocket as error:
         raise SocketUnusable(
@@ -100,7 +101,7 @@ def bind(path: Path) -> socket.socket:
         if not stat.S_ISSOCK(path.lstat().st_mode):
             raise SocketUnusable(f"{path} is not a socket", "move it away")
         path.unlink()
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # noqa: TID251
     before = os.umask(_SOCKET_UMASK)
     try:
         listener.bind(str(path))
@@ -136,7 +137,7 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
     try:
         if connection is None:
             raise UnsafeSocket("the connection is gone")
-        check_peer(sys.platform, connection.getsockopt, os.geteuid())
+        check_peer(sys.platform, connection.getsockopt, user_id())
     except (UnsafeSocket, OSError) as error:
         log.event("control.refused", LogLevel.WARNING, reason=str(error))
         response = error_reply(ErrorBody(ErrorCode.OTHER_USER, "this pknd belongs to another user"))

@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pkn_protocol.values import value_class
+from pknd.formats.capture.regular_files import open_regular
 
 if TYPE_CHECKING:
     from pathspec import GitIgnoreSpec
@@ -72,8 +74,7 @@ def rules_above(folder: str) -> IgnoreRules:
 def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
     """The patterns of an ignore file; none where it cannot be read. Bad lines are passed over, as by git."""
     try:
-        descriptor = os.open(os.path.join(folder, name), os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)  # noqa: PTH118
-        with os.fdopen(descriptor, "rb") as file:
+        with open_regular(Path(folder, name)) as file:
             text = os.fsdecode(file.read(_MOST_BYTES).removeprefix(b"\xef\xbb\xbf"))
     except OSError:
         return ()

@@ -6,6 +6,10 @@ import os
 import re
 from collections.abc import Set as AbstractSet
 
+from pknd.base.disk import (
+    open_descriptor,
+    read_at,
+)
 from pknd.formats.capture.secret_contents import (
     BROWSER,
     HEAD_BYTES,
@@ -87,14 +91,14 @@ def secret_file(path: str, name: str) -> str | None:
 def _by_content(path: str, name: str) -> str | None:
     """Say why a file is secret by its content alone, of which mostly the beginning is read; blocking."""
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        descriptor = open_descriptor(path)
     except OSError:
         return None
     try:
         head = os.read(descriptor, HEAD_BYTES)
 
         def whole() -> bytes:
-            return os.pread(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
+            return read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
 
         return secret_content(name, head, whole)
     except OSError:

@@ -14,13 +14,15 @@ from __future__ import annotations
 
 import io
 import json
-import resource
-import signal
 import struct
 import sys
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
+from pknd.base.system import (
+    confine,
+    end_in_seconds,
+)
 from pknd.base.worker import Pipes
 from pknd.formats.media.preloading import import_eagerly, preload
 
@@ -69,12 +71,11 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
     import_eagerly()
     answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
     preload(lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
-    _confine()
+    confine(MEMORY_BYTES)
 
     def answer(data: bytes) -> bytes:
         asked = json.loads(data)
-        # The default action of the alarm ends the process, whatever it does.
-        signal.alarm(SECONDS)
+        end_in_seconds(SECONDS)
         file = io.BufferedReader(_Far(pipes, asked["size"]), _BUFFER_BYTES)
         try:
             return answered[asked["do"]](file, asked)
@@ -84,7 +85,7 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
             pipes.send(FAILED, type(error).__name__.encode())
             return b""
         finally:
-            signal.alarm(0)
+            end_in_seconds(0)
 
     pipes.serve(answer)
 
@@ -115,23 +116,6 @@ def _article_answers() -> _Answers:
     from pknd.formats.media.articles import read_article
 
     return {"article": lambda file, _: read_article(file.read())}
-
-
-def _confine() -> None:
-    limits = {
-        resource.RLIMIT_AS: MEMORY_BYTES,
-        resource.RLIMIT_CORE: 0,
-        resource.RLIMIT_FSIZE: 0,
-        resource.RLIMIT_NPROC: 0,
-        resource.RLIMIT_NOFILE: 0,
-    }
-    for limit, value in limits.items():
-        try:
-            resource.setrlimit(limit, (value, value))
-        except (ValueError, OSError):
-            # macOS has no limit of memory.
-            if limit == resource.RLIMIT_NOFILE:
-                raise
 
 
 if __name__ == "__main__":

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import sys
 from pathlib import Path
 
+from pknd.base.disk import (
+    path_on_disk,
+)
+
 EXPORTS = Path("/dev/null/pkn")
 """Place of what came out of exports of other programs. No file can lie there."""
 ZIPPED_FOLDERS = (EXPORTS / "obsidian", EXPORTS / "notes")
-_PATH_BYTES = 1024
-"""macOS's MAXPATHLEN, which is what F_GETPATH fills."""
 
 
 def canonical(path: Path) -> Path:
@@ -28,25 +29,7 @@ def canonical(path: Path) -> Path:
 
 def _folder(path: Path) -> Path:
     real = Path(os.path.realpath(path))
-    return _as_on_disk(real) if sys.platform == "darwin" else real
-
-
-def _as_on_disk(path: Path) -> Path:
-    """A folder's path in the letter case that the disk has."""
-    command = getattr(fcntl, "F_GETPATH", None)
-    if command is None:
-        return path
-    try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    except OSError:
-        return path
-    try:
-        found = fcntl.fcntl(descriptor, command, bytes(_PATH_BYTES))
-    except OSError:
-        return path
-    finally:
-        os.close(descriptor)
-    return Path(os.fsdecode(found.partition(b"\0")[0]))
+    return path_on_disk(real) if sys.platform == "darwin" else real
 
 
 def _name_on_disk(folder: Path, name: str) -> str:

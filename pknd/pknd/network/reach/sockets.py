@@ -67,9 +67,9 @@ def _socket(host: str, source: Endpoint | None) -> socket.socket:
         made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if source is not None:
             # A free port is chosen before it may be shared, so that no two meetings get the same one.
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, bool(source[1]))
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, bool(source[1]))  # noqa: TID251
             made.bind(source)
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)  # noqa: TID251
     except BaseException:
         made.close()
         raise

@@ -20,6 +20,9 @@ from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
+from pknd.base.system import (
+    lower_priority,
+)
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
 from pknd.storage.backup.restore import restore
@@ -44,7 +47,7 @@ def main() -> int:
             _say("result", _restore(open_home(folder), given))
         elif given.act == "add":
             # The daemon runs this while the user may be working.
-            os.nice(10)
+            lower_priority(10)
             added = add_backup(
                 Home(folder), Path(given.file), now=_now(), random_bytes=os.urandom, progress=_Progress()
             )

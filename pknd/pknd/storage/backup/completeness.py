@@ -8,6 +8,9 @@ from pathlib import Path
 
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
+from pknd.base.disk import (
+    replace_file,
+)
 from pknd.storage.backup.envelope import BackupDamaged, read_header
 from pknd.storage.store.pause import Rollback
 
@@ -40,9 +43,8 @@ def note_lacking(home: Path, backup: Path, lacking: Sequence[str]) -> None:
     if not lacking:
         note.unlink(missing_ok=True)
         return
-    new = note.with_suffix(".new")
-    new.write_text(json.dumps({"file": str(backup), "count": len(lacking), "names": lacking[:_MOST_NAMED]}))
-    new.replace(note)
+    facts = {"file": str(backup), "count": len(lacking), "names": lacking[:_MOST_NAMED]}
+    replace_file(note, json.dumps(facts).encode())
 
 
 def lacking_alerts(home: Path) -> list[Alert]:

@@ -17,7 +17,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
-from pknd.base.disk import drop_cached, set_aside, sync_file, sync_path
+from pknd.base.disk import Replacement, drop_cached, set_aside, sync_file
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import incomplete_name, may_hold_more, note_lacking
 from pknd.storage.backup.envelope import MAGIC, OpeningReader, SealingWriter, read_header
@@ -77,11 +77,9 @@ def make_backup(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
     _check_target(target)
-    unfinished = target.with_name(f".{target.name}.new")
-    unfinished.unlink(missing_ok=True)
-    descriptor = os.open(unfinished, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-    try:
-        with os.fdopen(descriptor, "w+b") as file, _snapshot(home, progress) as (db, copy):
+    with Replacement(target, private=True) as new:
+        file = new.file
+        with _snapshot(home, progress) as (db, copy):
             joined = device_block(db, DeviceId(device_key.public))
             if joined is None:
                 raise DomainError(
@@ -115,11 +113,8 @@ def make_backup(
             earlier, target = target if target.exists() else None, incomplete_name(target)
         if may_hold_more(target, author, rollback, now=now):
             earlier = set_aside(target)
-        unfinished.replace(target)
-    except BaseException:
-        unfinished.unlink(missing_ok=True)
-        raise
-    sync_path(target.parent)
+        new.path = target
+        new.commit()
     if with_files:
         note_lacking(home.folder, target, lacking)
     return MadeBackup(str(target), size, items, len(lost), lacking, None if earlier is None else str(earlier))

@@ -10,7 +10,9 @@ from pathlib import Path
 import tomlkit
 
 from pkn_protocol.control.status import Setting, Settings, SettingSource
-from pknd.base.disk import sync_file, sync_path
+from pknd.base.disk import (
+    replace_file,
+)
 from pknd.storage.config.settings import (
     PERSONAL,
     SETTINGS,
@@ -107,14 +109,5 @@ def _rewrite(path: Path, key: str, value: object) -> dict[str, str]:
     else:
         document[key] = value if isinstance(value, bool | float) else shown_value(value)
     # Through a link to its target: people keep their settings in a folder of their own.
-    target = Path(os.path.realpath(path))
-    temporary = target.with_name(target.name + ".new")
-    temporary.unlink(missing_ok=True)
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(tomlkit.dumps(document).encode("utf-8"))
-        file.flush()
-        sync_file(file.fileno())
-    temporary.replace(target)
-    sync_path(target.parent)
+    replace_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"), private=True)
     return read_file(path)

@@ -15,8 +15,11 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pknd.base.disk import sync_file, sync_path
+from pknd.base.disk import replace_file, sync_file, sync_path
 from pknd.base.errors import DomainError
+from pknd.base.system import (
+    user_id,
+)
 
 SEED_BYTES = 32
 _AUTHOR_SECRET = "author.key"  # noqa: S105 - a file's name
@@ -229,9 +232,7 @@ def _read(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
             about = os.fstat(file.fileno())
-            if path.suffix == ".key" and (
-                about.st_uid != os.geteuid() or stat.S_IMODE(about.st_mode) & 0o077
-            ):
+            if path.suffix == ".key" and (about.st_uid != user_id() or stat.S_IMODE(about.st_mode) & 0o077):
                 raise KeysUnusable(f"{path} can be read by others", f"chmod 600 {path}")
             text = file.read(SEED_BYTES * 2 + 2)
     except OSError as error:
@@ -253,12 +254,4 @@ def _write(path: Path, key: bytes) -> None:
 
 def write_private(path: Path, content: bytes) -> None:
     """Write a file that only its owner can read; it is on disk when this returns."""
-    temporary = path.with_name(path.name + ".new")
-    temporary.unlink(missing_ok=True)
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(content)
-        file.flush()
-        sync_file(file.fileno())
-    temporary.rename(path)
-    sync_path(path.parent)
+    replace_file(path, content, part=path.with_name(f"{path.name}.new"), private=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import sqlite3
 from collections.abc import AsyncGenerator, Collection, Iterator, Sequence
 from functools import partial
@@ -18,7 +17,10 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
-from pknd.base.disk import set_aside, sync_file, sync_path
+from pknd.base.disk import (
+    Replacement,
+    set_aside,
+)
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.regular_files import open_regular
@@ -55,12 +57,11 @@ class BundleExport:
         await asyncio.to_thread(_check, path)
         scopes = await self._scopes(request.to)
         rows = await self._env.store.read(partial(self._chosen, request=request, scopes=scopes))
-        part = path.with_name(f".{path.name[:50]}.{os.getpid()}.part")
+        part = path.with_name(f".{path.name[:50]}.{self._env.random_bytes(4).hex()}.part")
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         try:
-            file = await asyncio.to_thread(part.open, "xb")
-            with file:
-                bundle = _Bundle(self._env, file, scopes, request.since or 0, absent.missing)
+            with await asyncio.to_thread(Replacement, path, part=part) as new:
+                bundle = _Bundle(self._env, new.file, scopes, request.since or 0, absent.missing)
                 await asyncio.to_thread(bundle.begin)
                 for at in range(0, len(rows), BATCH):
                     batch = rows[at : at + BATCH]
@@ -72,11 +73,10 @@ class BundleExport:
                 earlier = None
                 if await self._env.store.read(partial(bundle_holds_more, path=path, now=self._env.now())):
                     earlier = shown(await asyncio.to_thread(set_aside, path))
-                size = await asyncio.to_thread(_finish, file, part, path)
+                size = new.file.tell()
+                await asyncio.to_thread(new.commit)
         except OSError as error:
             raise _refused(path, error) from error
-        finally:
-            part.unlink(missing_ok=True)
         yield BundleWritten(
             request.path, len(rows), bundle.records, size, tuple(absent.missing.values()), earlier
         )
@@ -216,15 +216,6 @@ def _check(path: Path) -> None:
         raise DomainError(
             ErrorCode.CONFLICT, f"{path.name} is another file, and no bundle", "choose another name"
         )
-
-
-def _finish(file: IO[bytes], part: Path, path: Path) -> int:
-    """Bring the file to the disk, and give it its name; the number of its bytes."""
-    file.flush()
-    sync_file(file.fileno())
-    part.replace(path)
-    sync_path(path.parent)
-    return file.tell()
 
 
 def _described(db: sqlite3.Connection, rows: Sequence[int]) -> list[Exported]:

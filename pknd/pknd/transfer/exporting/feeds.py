@@ -13,7 +13,11 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
-from pknd.base.disk import set_aside
+from pknd.base.disk import (
+    Replacement,
+    replace_file,
+    set_aside,
+)
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
 from pknd.storage.store.store import Store
@@ -60,7 +64,7 @@ class FeedExport:
                 earlier = shown(await asyncio.to_thread(set_aside, path))
             await self._writer.note_saved(text, request.choice)
             # The feed comes last, so that it never names what is not there yet.
-            await asyncio.to_thread(_replace, path, text)
+            await asyncio.to_thread(replace_file, path, text, sync=False)
         except OSError as error:
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -75,17 +79,15 @@ class FeedExport:
         """Save a content, unless it lies there already; whether it could be had."""
         if path.exists() and path.stat().st_size == item.size:
             return True
-        part = path.with_name(f".{path.name}.part")
         try:
             content = await self._writer.items.payload(item.id, timeout_s=_FETCH_SECONDS, saves=True)
             async with aclosing(content.chunks) as chunks:
-                with part.open("wb") as file:
+                with Replacement(path) as new:
                     async for chunk in chunks:
-                        await asyncio.to_thread(file.write, chunk)
+                        await asyncio.to_thread(new.file.write, chunk)
+                    new.commit(sync=False)
         except DomainError:
-            part.unlink(missing_ok=True)
             return False
-        part.replace(path)
         return True
 
 
@@ -93,9 +95,3 @@ def _name(item: ItemDetail) -> str:
     """Name a file by its item, so that it keeps its address."""
     ending = PurePath(item.name or "").suffix or guess_extension(item.media_type or "") or ""
     return portable_name(item.id[-_ID_CHARS:], ending)
-
-
-def _replace(path: Path, data: bytes) -> None:
-    part = path.with_name(f".{path.name}.part")
-    part.write_bytes(data)
-    part.replace(path)

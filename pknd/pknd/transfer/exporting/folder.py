@@ -16,7 +16,10 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
-from pknd.base.disk import set_aside
+from pknd.base.disk import (
+    replace_file,
+    set_aside,
+)
 from pknd.base.errors import DomainError
 from pknd.formats.capture.export_notes import (
     NOTE_NAME,
@@ -241,9 +244,7 @@ class ExportFolder:
             place = self.root / folder / NOTE_NAME
             data = note_text(ExportNote(files, () if folder else folders)).encode()
             if not place.exists() or place.read_bytes() != data:
-                part = self.root / _PART_NAME
-                part.write_bytes(data)
-                part.replace(place)
+                replace_file(place, data, part=self.root / _PART_NAME, sync=False)
 
     def _prune(self, folder: str) -> None:
         """Remove a folder and those above it, as far as they are empty."""

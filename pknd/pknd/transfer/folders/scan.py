@@ -11,6 +11,9 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from pathlib import Path
 
+from pknd.base.disk import (
+    open_descriptor,
+)
 from pknd.formats.capture.folder import FoundFile, walk
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.transfer.folders.resting import Sighting
@@ -108,7 +111,7 @@ def _content(path: str, about: os.stat_result) -> bytes:
     if about.st_size > _READ_BYTES:
         return _stamp(path, about)
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOFOLLOW)
+        descriptor = open_descriptor(path, follow_link=False)
     except OSError:
         return b""
     with os.fdopen(descriptor, "rb") as file:

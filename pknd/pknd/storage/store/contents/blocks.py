@@ -19,6 +19,9 @@ from pkn_protocol.records.ids import Cid, cid_text, matches
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, seal_chunk
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.disk import (
+    open_descriptor,
+)
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import (
     OriginalChanged,
@@ -261,7 +264,7 @@ def read_own_file(
     step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     try:
         # Without blocking: a pipe may lie there now.
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        descriptor = open_descriptor(path)
         try:
             about = os.fstat(descriptor)
             if not stat.S_ISREG(about.st_mode) or (about.st_size, about.st_mtime_ns) != (size, mtime_ns):

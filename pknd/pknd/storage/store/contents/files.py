@@ -13,7 +13,12 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
-from pknd.base.disk import sync_file, sync_path
+from pknd.base.disk import (
+    drop_cached,
+    open_descriptor,
+    replace_file,
+    sync_path,
+)
 from pknd.storage.store.contents.partials import PartialFile, Partials
 
 _UNFINISHED = "unfinished"
@@ -73,17 +78,7 @@ class BlockFiles:
         if not path.parent.exists():
             path.parent.mkdir(mode=0o700, exist_ok=True)
             sync_path(self._folder)
-        temporary = unfinished / f"{path.name}.{threading.get_ident()}"
-        try:
-            with temporary.open("wb") as file:
-                file.write(block)
-                file.flush()
-                sync_file(file.fileno())
-            temporary.rename(path)
-        except OSError:
-            temporary.unlink(missing_ok=True)
-            raise
-        sync_path(path.parent)
+        replace_file(path, block, part=unfinished / f"{path.name}.{threading.get_ident()}")
         self.spoiled.discard(cid)
 
     def sync(self, block: PartialFile) -> Future[None]:
@@ -118,16 +113,14 @@ class BlockFiles:
     def _forget(self, came: Iterable[Cid]) -> None:
         """A film that comes by should not push everybody else's files out of memory; but what came last is
         likely to be read at once."""
-        if not hasattr(os, "posix_fadvise"):
-            return
         with self._lock:
             self._warm.extend(came)
             old = [self._warm.popleft() for _ in range(len(self._warm) - _WARM_FILES)]
         for cid in old:
             with contextlib.suppress(OSError):
-                descriptor = os.open(self.path(cid), os.O_RDONLY | os.O_CLOEXEC)
+                descriptor = open_descriptor(self.path(cid))
                 try:
-                    os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+                    drop_cached(descriptor)
                 finally:
                     os.close(descriptor)
 

@@ -7,8 +7,11 @@ content is the whole file.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Sequence
+
+from pknd.base.disk import (
+    read_at,
+)
 
 Piece = tuple[int, int] | bytes | int
 
@@ -37,7 +40,7 @@ def length_of(pieces: Sequence[Piece], size: int) -> int:
 def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: int) -> bytes:
     """Read a part of the content; less at its end, and where the file is shorter by now."""
     if not pieces:
-        return os.pread(descriptor, count, begin)
+        return read_at(descriptor, count, begin)
     found = []
     at, end = 0, begin + count
     for piece in pieces:
@@ -45,7 +48,7 @@ def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: in
         first, last = max(begin - at, 0), min(end - at, length)
         if first < last:
             if isinstance(piece, tuple):
-                found.append(os.pread(descriptor, last - first, piece[0] + first))
+                found.append(read_at(descriptor, last - first, piece[0] + first))
             else:
                 found.append(bytes(last - first) if isinstance(piece, int) else piece[first:last])
         at += length

@@ -13,7 +13,10 @@ from hashlib import sha256
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid, cid_digest, cid_text
-from pknd.base.disk import sync_file
+from pknd.base.disk import (
+    open_descriptor,
+    sync_file,
+)
 
 _MOST_FILES = 64
 """Each is at most a block of 1 MiB; the oldest go first."""
@@ -101,7 +104,7 @@ class PartialFile:
         self.had = self.length
 
     def _opened(self) -> int:
-        return os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        return open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
 
     def take(self, piece: memoryview) -> None:
         """Append; raises OSError, and what was written until then stays."""

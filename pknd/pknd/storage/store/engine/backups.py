@@ -18,6 +18,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pknd.base.disk import sync_path
+from pknd.base.system import (
+    process_exists,
+)
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
 from pknd.storage.store.pause import COPY, Rollback, note_rollback
@@ -159,20 +162,10 @@ def remove_left_snapshots(home: Path) -> None:
     """Delete copies of the database that a killed `pkn backup` left: retracted texts would stay in them."""
     for folder in home.glob(f"{_SNAPSHOT}*"):
         process = folder.name.removeprefix(_SNAPSHOT).partition("-")[0]
-        if not process.isdecimal() or not _runs(int(process)):
+        if not process.isdecimal() or not process_exists(int(process)):
             shutil.rmtree(folder, ignore_errors=True)
 
 
 def snapshot_prefix() -> str:
     """How the name of a folder begins in which this process keeps a copy of the database for a while."""
     return f"{_SNAPSHOT}{os.getpid()}-"
-
-
-def _runs(process: int) -> bool:
-    try:
-        os.kill(process, 0)
-    except ProcessLookupError:
-        return False
-    except (PermissionError, OverflowError):
-        pass
-    return True

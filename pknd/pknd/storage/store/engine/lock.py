@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from pathlib import Path
 
+from pknd.base.disk import (
+    lock_file,
+    open_descriptor,
+    write_at,
+)
 from pknd.storage.store.errors import HomeInUse
 
 LOCK_NAME = "lock"
@@ -19,9 +23,9 @@ class HomeLock:
     """
 
     def __init__(self, home: Path) -> None:
-        self._descriptor = os.open(home / LOCK_NAME, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        self._descriptor = open_descriptor(home / LOCK_NAME, os.O_RDWR | os.O_CREAT)
         try:
-            fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(self._descriptor)
         except BlockingIOError as error:
             holder = os.read(self._descriptor, 20).decode("ascii", errors="replace").strip() or "unknown"
             self.release()
@@ -30,7 +34,7 @@ class HomeLock:
             self.release()
             raise
         os.ftruncate(self._descriptor, 0)
-        os.pwrite(self._descriptor, str(os.getpid()).encode("ascii"), 0)
+        write_at(self._descriptor, str(os.getpid()).encode("ascii"), 0)
 
     def release(self) -> None:
         """Let the home go; once is enough, again is harmless."""

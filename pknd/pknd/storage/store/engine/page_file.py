@@ -6,7 +6,12 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from pknd.base.disk import sync_file
+from pknd.base.disk import (
+    open_descriptor,
+    read_at,
+    sync_file,
+    write_at,
+)
 from pknd.storage.store.engine.pages import Layout, is_tree, kind_in_map, unused_parts
 
 PIECE_BYTES = 4 * 1024 * 1024
@@ -21,7 +26,7 @@ class PageFile:
     """
 
     def __init__(self, path: Path) -> None:
-        self._descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
+        self._descriptor = open_descriptor(path, os.O_RDWR)
 
     def close(self) -> None:
         if self._descriptor >= 0:
@@ -45,7 +50,7 @@ class PageFile:
         for place, page, parts in self._pages(begin):
             for first, last in parts:
                 if page.count(0, first, last) != last - first:
-                    os.pwrite(self._descriptor, bytes(last - first), place + first)
+                    write_at(self._descriptor, bytes(last - first), place + first)
             end = place + len(page)
         return end
 
@@ -72,9 +77,9 @@ class PageFile:
 
     def _pages(self, begin: int) -> Iterator[tuple[int, bytes, list[tuple[int, int]]]]:
         """Place, bytes and unused parts of each page of a piece."""
-        layout = Layout.of(os.pread(self._descriptor, 100, 0))
+        layout = Layout.of(read_at(self._descriptor, 100, 0))
         size = layout.size
-        piece = os.pread(self._descriptor, PIECE_BYTES, begin)
+        piece = read_at(self._descriptor, PIECE_BYTES, begin)
         entries, map_page = b"", 0
         for at in range(0, len(piece) - size + 1, size):
             number, page = (begin + at) // size + 1, piece[at : at + size]
@@ -82,7 +87,7 @@ class PageFile:
             parts: list[tuple[int, int]] = []
             if its_map is not None and its_map != number and number != layout.lock_page:
                 if its_map != map_page:
-                    map_page, entries = its_map, os.pread(self._descriptor, size, (its_map - 1) * size)
+                    map_page, entries = its_map, read_at(self._descriptor, size, (its_map - 1) * size)
                 kind = kind_in_map(layout, entries, map_page, number)
             if its_map != number and number != layout.lock_page and is_tree(kind, page):
                 parts = unused_parts(page, number, layout.usable)
