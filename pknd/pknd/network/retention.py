@@ -16,8 +16,10 @@ from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
+from pknd.social.trust.circle_quota import circle_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.forgetting import bytes_of_marks, forget_stranger, trim_blocked, trim_marks
 from pknd.storage.store.records.removal import remove_expired
 from pknd.storage.store.records.retention import (
@@ -30,6 +32,7 @@ from pknd.storage.store.records.retention import (
     total_bytes,
     usage,
 )
+from pknd.storage.store.records.sums import held_of
 from pknd.storage.store.social.acquaintances import acquaintances
 
 STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
@@ -38,6 +41,8 @@ SPARE_BYTES = 4 * 1024 * 1024
 _BATCH = 500
 """Records or items that one transaction takes out: publishing does not wait for more."""
 _MOST_BATCHES = 1000
+_MOST_HALVINGS = 4
+"""In one upkeep. The index frees its pages later, so more could delete too much."""
 _FULL_SHARE = 0.9
 """From this share of the ceiling on nothing is fetched unasked."""
 
@@ -137,7 +142,9 @@ class Retention:
         view, online = self._people.view, self._online()
         ceiling = self._max_disk() // STRANGERS_SHARE
         found = await self._env.store.read(
-            lambda db: strangers(db, view.neighbours | view.blocked | acquaintances(db, view.me), marks)
+            lambda db: strangers(
+                db, view.neighbours | view.writers | view.blocked | acquaintances(db, view.me), marks
+            )
         )
         held = sum(stranger.bytes for stranger in found)
         oldest = self._env.now() - STRANGER_UNSEEN_MS
@@ -153,7 +160,7 @@ class Retention:
     def _distances(self) -> dict[AuthorId, int]:
         """Order people for making room. Present and former colleagues count like trusted people."""
         view = self._people.view
-        close = view.former.union(*(circle.people for circle in view.circles.values()))
+        close = view.former | view.writers
         return {**view.distances, **dict.fromkeys(close, 1)}
 
     async def _make_room(self, size: int) -> int:
@@ -180,20 +187,32 @@ class Retention:
 
     async def _halve_farthest(self, size: int) -> None:
         """Delete the older half of the records of the farthest authors, when deleting contents was not
-        enough."""
+        enough. In circles the largest author loses first."""
         view, distances = self._people.view, self._distances()
         by_distance: dict[int, list[AuthorId]] = {}
         held = await self._env.store.read(
             lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]
         )
         for author in held:
-            if author != view.me:
+            if author != view.me and author not in view.writers:
                 by_distance.setdefault(distances.get(author, BEYOND_HORIZON), []).append(author)
         for distance in sorted(by_distance, reverse=True):
             for author in by_distance[distance]:
                 await self._env.store.write(partial(halve_records, author=author))
             if (await self._usage()).others + size <= self._max_disk():
                 return
+        for _ in range(_MOST_HALVINGS):
+            halved = await self._env.store.write(self._halve_largest_writer)
+            if not halved or (await self._usage()).others + size <= self._max_disk():
+                return
+
+    def _halve_largest_writer(self, db: sqlite3.Connection) -> bool:
+        view = self._people.view
+        largest = max(view.writers, key=lambda one: held_of(db, one).bytes, default=None)
+        if largest is None or not halve_records(db, largest):
+            return False
+        circle_quota(view, self._max_disk()).note_cuts(db, view.writers & floors(db).keys())
+        return True
 
     async def _in_batches(self, work: Callable[[sqlite3.Connection], int]) -> int:
         done = 0

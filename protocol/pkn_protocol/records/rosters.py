@@ -87,6 +87,8 @@ class NamedCircle:
     """People who left by themselves and were not removed since, each with their first epoch."""
     removals: frozenset[int] = frozenset()
     """The times at which the owner removed people."""
+    former: frozenset[AuthorId] = frozenset()
+    """The people who were in the circle and are not now."""
 
     @property
     def id(self) -> str:
@@ -258,6 +260,7 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
             names={person: name for one in since_start for person, name in one.names.items()},
             leavers=_leavers(since_start, last, quits) if quits else {},
             removals=frozenset({time for one in known for time in one.membership.left.values()} - quits),
+            former=frozenset(person for one in since_start for person in one.members).difference(members),
         )
     return found
 

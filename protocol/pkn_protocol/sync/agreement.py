@@ -30,13 +30,13 @@ MOST_REFUSED = 4096
 
 def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = None) -> Wanted:
     """Oneself, the peer itself, from those within the horizon everybody within it, and from a member of an
-    open circle all its members."""
+    open circle all its present and former members."""
     authors = {horizon.me, author}
     if author in horizon.distances:
         authors |= horizon.distances.keys()
     for circle in (circles or {}).values():
         if circle.open and circle.may_include(author):
-            authors |= {circle.owner, *(circle.members or ())}
+            authors |= {circle.owner, *(circle.members or ()), *circle.former}
     return {one: horizon.floors.get(one) for one in authors - horizon.blocked - horizon.paused}
 
 

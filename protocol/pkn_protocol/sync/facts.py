@@ -63,13 +63,14 @@ class Circle:
     """An epoch of a circle whose key is known here, and the circle's owner.
 
     `members`: all beside the owner, None if only the owner knows them. In an `open` circle every member
-    writes, so that members want each other's records.
+    writes, so that members want each other's records, and those of `former` members.
     """
 
     key: EpochKey
     owner: AuthorId
     members: frozenset[AuthorId] | None = None
     open: bool = False
+    former: frozenset[AuthorId] = frozenset()
 
     def may_include(self, author: AuthorId) -> bool:
         """Whether a person can hold the key."""

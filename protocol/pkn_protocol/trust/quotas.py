@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.graph import Vouches, shares
@@ -13,8 +13,10 @@ STRANGER_BYTES = 8 * 1024 * 1024
 """A stranger's newest public records; all strangers together have a tenth of the disk at most."""
 STRANGERS_SHARE = 10
 MEMBER_BYTES = 64 * 1024 * 1024
-"""Records of somebody who is near through a named circle alone. All of them have a tenth of the disk."""
+"""A member's caps, and the records of a former acquaintance. Each group has a tenth of the disk."""
 MEMBERS_SHARE = 10
+CIRCLES_SHARE = 4
+"""The part of the disk for the records of all named circles."""
 RECORDS_SHARE = 2
 """Half of what is held for others is for records of people within the horizon, a tenth for strangers'; the
 rest is for payloads and indexes."""
@@ -82,8 +84,40 @@ def stranger_quota(strangers: int, *, max_disk: int) -> Quota:
 
 
 def member_quota(members: int, *, max_disk: int) -> Quota:
-    """The quota of each person who is near through a circle alone, when there are so many of them."""
+    """The share of each member or former acquaintance, when there are so many of them."""
     return Quota(min(MEMBER_BYTES, max(0, max_disk) // MEMBERS_SHARE // max(1, members)))
+
+
+def circles_room(max_disk: int) -> int:
+    """Return the bytes for the records of all named circles."""
+    return max(0, max_disk) // CIRCLES_SHARE
+
+
+def fair_level(sizes: Collection[int], room: int) -> int:
+    """Find the most bytes that each may keep, so that all fit and only the largest lose (max-min fair)."""
+    left = room
+    for number, size in enumerate(sorted(sizes)):
+        if size > (level := left // (len(sizes) - number)):
+            return level
+        left -= size
+    return room
+
+
+def circle_cuts(
+    circles: Iterable[Collection[AuthorId]], held: Mapping[AuthorId, int], room: int
+) -> dict[AuthorId, int]:
+    """Find the authors who must lose records, and the bytes that each keeps.
+
+    An author in several circles counts for the smallest.
+    """
+    left = dict(held)
+    groups = [{one: left.pop(one) for one in circle if one in left} for circle in sorted(circles, key=len)]
+    quota = fair_level([sum(group.values()) for group in groups], room)
+    cuts: dict[AuthorId, int] = {}
+    for group in groups:
+        level = fair_level(group.values(), quota)
+        cuts |= {one: level for one, size in group.items() if size > level}
+    return cuts
 
 
 def close_cap(share: int, *, max_disk: int) -> int:

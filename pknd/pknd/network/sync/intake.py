@@ -22,26 +22,28 @@ from pkn_protocol.records.codec import (
     decode_record,
     signatures_of,
 )
+from pkn_protocol.records.departures import KIND as DEPARTURE
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
-from pkn_protocol.trust.quotas import Caps, Quota, QuotaEntry, floor_of
+from pkn_protocol.trust.quotas import Caps, Quota
 from pknd.network.sync.signatures import FEWEST, Signatures
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.floors import Floor, forget_below
+from pknd.storage.store.records.circle_quota import CircleQuota
 from pknd.storage.store.records.ingest import Status, scope_of
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.refusals import DROPPED
 from pknd.storage.store.records.relayed import opened
+from pknd.storage.store.records.retention import cut_records
 from pknd.storage.store.records.sums import held_of
 from pknd.storage.store.rows import select_in
 
-_PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant"})
+_PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant", DEPARTURE})
 
 SEALED_FOR_OTHERS = "sealed for others"
 NO_ROOM = "beyond their author's share of the disk"
@@ -83,12 +85,14 @@ class Intake:
         near: Callable[[], frozenset[AuthorId]],
         quota: Callable[[AuthorId], Quota | None],
         caps: Callable[[AuthorId], Caps | None] = lambda author: None,
+        circle_quota: Callable[[], CircleQuota] = lambda: CircleQuota((), {}, 0),
     ) -> None:
         self._env = env
         self._epochs = epochs
         self._near = near
         self._quota = quota
         self._caps = caps
+        self._circle_quota = circle_quota
         self._signatures = Signatures()
         self._decoding = threading.Lock()
 
@@ -138,7 +142,7 @@ class Intake:
                 if outcome.status is Status.ADDED:
                     taken.added.append(one.record)
                     taken.cited.append(one.cited)
-                    taken.people_changed |= one.record.kind in _PEOPLE_KINDS
+                    taken.people_changed |= one.cited.kind in _PEOPLE_KINDS
                     taken.people_changed |= isinstance(one.record.body, DeviceRetraction)
                 elif outcome.status is Status.REFUSED:
                     taken.refuse(one.record.id, outcome.reason)
@@ -157,6 +161,7 @@ class Intake:
                         taken.retractions.append(retraction.record.block)
             for author in {one.record.author for one in checked}:
                 self._keep_quota(db, author)
+            self._circle_quota().keep(db)
 
         await self._env.store.write(work, large=len(checked) > MOST_FETCHED)
 
@@ -181,17 +186,7 @@ class Intake:
         held = held_of(db, author)
         if held.bytes <= quota.bytes and (quota.records is None or held.records <= quota.records):
             return
-        entries = (
-            QuotaEntry(time, Cid(cid), length)
-            for time, cid, length in db.execute(
-                "SELECT time, id, length(block) FROM record WHERE author = ? AND wire AND period <> 0"
-                " ORDER BY time DESC, id DESC",
-                (author,),
-            )
-        )
-        floor = floor_of(entries, quota)
-        if floor is not None:
-            forget_below(db, author, Floor(*floor))
+        cut_records(db, author, quota)
 
 
 def _decoded(

@@ -17,8 +17,9 @@ from pkn_protocol.records.model import Record, Sealed
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.upload import in_parts
 from pknd.network.sync.connection import PeerConnection
-from pknd.social.trust.former_readers import DELETING_KINDS, key_holders
+from pknd.social.trust.former_readers import key_holders
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.social.circles import Epoch
 from pknd.storage.store.store import Store
 
@@ -66,7 +67,7 @@ def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> 
     rows = db.execute(
         "SELECT outside.id, outside.scope, outside.block FROM record AS opened"  # noqa: S608
         " CROSS JOIN record AS outside ON outside.inner = opened.rowid"
-        f" WHERE opened.kind IN ({','.join('?' * len(DELETING_KINDS))}) AND outside.wire"
+        f" WHERE opened.kind IN ({','.join('?' * len(DELETING_KINDS))}) AND opened.understood AND outside.wire"
         " ORDER BY outside.received DESC",
         DELETING_KINDS,
     )

@@ -46,10 +46,10 @@ from pknd.network.sync.store_reads import (
 )
 from pknd.social.people.service import People
 from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.departures import apply_departures, departures_due
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors
-from pknd.storage.store.records.retention import lift_floors
 from pknd.storage.store.records.row_feed import RowNews
 from pknd.storage.store.social.acquaintances import note_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
@@ -90,6 +90,7 @@ class Sync:
             near=lambda: people.view.near,
             quota=self.shares.quota,
             caps=self.shares.caps,
+            circle_quota=self.shares.circle_quota,
         )
 
     def on_arrival(self, arrived: Arrived) -> None:
@@ -232,7 +233,7 @@ class Sync:
         """Trust or vouches are others than before."""
         self.shares.strangers.forget(self._people.view.distances.keys())
         try:
-            await self._env.store.write(lambda db: lift_floors(db, self.shares.quota))
+            await self._env.store.write(self.shares.lift_floors)
         except DiskFull as error:
             # There is no room for what was left out either; the next change of people looks at them again.
             log.failure("sync.floors_not_lifted", error)
@@ -401,6 +402,8 @@ class Sync:
     async def _end_pauses(self) -> None:
         while True:
             await asyncio.sleep(_LONGEST_SLEEP_S)
+            if self._floors and await self._env.store.read(self.shares.has_gained_room):
+                await self.people_changed()
             if self.shares.end_pauses():
                 self._refresh_due.set()
 
@@ -451,8 +454,19 @@ class Sync:
             return epochs(db), {author: (f.time, f.id) for author, f in floors(db).items()}
 
         async with self._refreshing:
+            await self._apply_departures()
             known, self._floors = await self._env.store.read(work)
             self._tell(known)
+
+    async def _apply_departures(self) -> None:
+        store, view = self._env.store, self._people.view
+        if view.circles and await store.read(lambda db: departures_due(db, view)):
+            try:
+                if await store.write(lambda db: apply_departures(db, self._people.view)):
+                    self.reconnect()
+            except DiskFull as error:
+                # No record can be stored either; the next change looks at them again.
+                log.failure("sync.departures_not_applied", error)
 
     def _tell(self, known: Sequence[Epoch]) -> None:
         self._epochs = {epoch.key.tag: epoch for epoch in known}
@@ -483,7 +497,9 @@ class Sync:
         found = {}
         for tag, epoch in self._epochs.items():
             if (circle := named.get(tag)) is not None:
-                found[tag] = Circle(epoch.key, circle.owner, circle.members, open=True)
+                found[tag] = Circle(
+                    epoch.key, circle.owner, circle.members, open=True, former=view.former_members(circle.id)
+                )
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
                 found[tag] = Circle(epoch.key, epoch.author, None if member is None else frozenset({member}))

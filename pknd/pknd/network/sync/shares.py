@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Callable, Collection
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, did_key
-from pkn_protocol.trust.quotas import Caps, Quota, close_cap, distant_cap, member_quota, stranger_quota
+from pkn_protocol.trust.quotas import (
+    Caps,
+    Quota,
+    circles_room,
+    close_cap,
+    distant_cap,
+    member_quota,
+    stranger_quota,
+)
 from pknd.base import log
 from pknd.network.sync.strangers import MOST_STRANGERS, StrangersMet
+from pknd.social.trust.circle_quota import circle_quota
 from pknd.social.trust.view import CurrentView
+from pknd.storage.store.records.circle_quota import CircleQuota
+from pknd.storage.store.records.retention import lift_floors
 
 PAUSE_MS = 3_600_000
 """After it one comparison brings what fits, such as the removal of a thief."""
@@ -34,9 +46,26 @@ class Shares:
         """The start of each pause, and the circumstances whose change ends it."""
 
     def quota(self, author: AuthorId) -> Quota | None:
-        """Return how much of an author's newest records is kept; None: nothing old makes room."""
+        """Return how much of an author's newest records is kept; None: they have no quota of their own."""
         view = self._people.view
-        return None if author == view.me or author in view.former else self._share(author)
+        return (
+            None
+            if author == view.me or author in view.former or author in view.writers
+            else self._share(author)
+        )
+
+    def circle_quota(self) -> CircleQuota:
+        return circle_quota(self._people.view, self._max_disk())
+
+    def has_gained_room(self, db: sqlite3.Connection) -> bool:
+        """Tell whether there is room again for records that were cut off in a circle."""
+        return bool(self.circle_quota().liftable(db, self._people.view.writers))
+
+    def lift_floors(self, db: sqlite3.Connection) -> None:
+        """Take away the floors of the authors who have room again."""
+        writers = self._people.view.writers
+        lift_floors(db, self.quota, without=writers)
+        self.circle_quota().lift(db, writers)
 
     def caps(self, author: AuthorId) -> Caps | None:
         """Return the caps of an author; None for the user."""
@@ -46,6 +75,8 @@ class Shares:
         if view.trust(author) is Trust.TRUSTED:
             return Caps(close_cap(max_disk, max_disk=max_disk))
         share = self._share(author).bytes
+        if author in view.former and author in view.writers:
+            return Caps(close_cap(share, max_disk=max_disk), max(share, circles_room(max_disk) // 2))
         if author in view.former or self._is_member(author):
             return Caps(close_cap(share, max_disk=max_disk), share if author in view.former else None)
         return Caps(distant_cap(share, len(view.quotas) + len(self.strangers), max_disk=max_disk))
@@ -98,9 +129,7 @@ class Shares:
         return view.trust(author), self._is_member(author), self._max_disk(), removed
 
     def _is_member(self, author: AuthorId) -> bool:
-        view = self._people.view
-        is_listed = any(author in circle.people for circle in view.circles.values())
-        return is_listed and view.trust(author) is not Trust.BLOCKED
+        return author in self._people.view.writers
 
     def _share(self, author: AuthorId) -> Quota:
         view, max_disk = self._people.view, self._max_disk()

@@ -116,9 +116,10 @@ def _kept_sums(
 ) -> Iterator[tuple[bytes, AuthorId, int, int, bytes]]:
     """The kept sums of authors, in the scopes that the query asks for."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
-    if len(authors) > MANY_AUTHORS:
+    if len(authors) * (1 + len(query.open_scopes)) > MANY_AUTHORS:
+        of_all = {PUBLIC_SCOPE, *query.open_scopes}
         for row in db.execute(columns):
-            if row[1] in authors and row[0] in query.scopes_of(row[1]):
+            if row[1] in authors and (row[0] in of_all or row[0] in query.scopes.get(row[1], ())):
                 yield row
         return
     for author in authors:

@@ -14,13 +14,11 @@ from pkn_protocol.records.rosters import name_in, named_circles
 from pknd.social.trust.circles import PRIVATE, TRUSTED, granted_devices
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import author_of
-
-DELETING_KINDS = ("retraction", "drop")
-"""Kinds of records that former readers still get. They name ids, and have no text."""
 
 
 def ingest_own(

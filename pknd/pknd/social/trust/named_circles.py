@@ -26,6 +26,7 @@ from pkn_protocol.records.rosters import (
     seal_roster,
 )
 from pknd.social.trust.circles import TRUSTED, begin_epoch, sign_grants
+from pknd.social.trust.departures import write_departure
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import get
@@ -52,7 +53,7 @@ def write_roster(
     barred: Collection[AuthorId] = (),
 ) -> list[Record]:
     """Say who is in an own circle from now on, each with the first epoch that they may read; return the
-    grants.
+    grants and departures.
 
     `begin` an epoch whenever somebody leaves, or joins without the past. No member ever gets the epochs
     before `start`. People keep their names unless `names` has others; a new one gets the name that they
@@ -82,7 +83,7 @@ def write_roster(
     nonce = env.random_bytes(NONCE_BYTES)
     # A full grant has no room for both. Members get the older keys one by one, too.
     room = EARLIER_KEYS - (len("/".join(called.values()).encode()) + _FIELD_BYTES) // KEY_BYTES
-    return farewell + sign_grants(
+    grants = farewell + sign_grants(
         db,
         env,
         epoch,
@@ -105,6 +106,9 @@ def write_roster(
         # The last roster counts, also if the clock was set back.
         not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
     )
+    for person in () if before is None else sorted(before.members - members.keys()):
+        grants += write_departure(db, env, circle, epoch, person)
+    return grants
 
 
 def _farewell(

@@ -18,6 +18,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.former_members import former_members, is_withheld
 from pknd.storage.store.records.ingest import add_payload, ingest, scope_of
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
@@ -114,6 +115,7 @@ class _Run:
         self._now = now
         self._near = near
         self._facts = Facts(db)
+        self._former = {author for author, _ in former_members(db)}
         self._next = db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0]
         # What is here already, is referred to or was retracted, or came before in this run.
         self._met = self._already_met()
@@ -124,7 +126,7 @@ class _Run:
         others: list[tuple[int, Arrival]] = []
         for arrival in self._run:
             ids = (arrival.record.id, arrival.cited.id)
-            if not self._met.isdisjoint(ids):
+            if not self._met.isdisjoint(ids) or self._is_withheld(arrival):
                 others.append((len(outcomes), arrival))
                 outcomes.append(Outcome(Status.KNOWN))
                 continue
@@ -139,6 +141,9 @@ class _Run:
         for number, arrival in others:
             outcomes[number] = _one(self._db, arrival, self._now, self._near)
         return outcomes
+
+    def _is_withheld(self, one: Arrival) -> bool:
+        return one.record.author in self._former and is_withheld(self._db, one.cited, one.record.id)
 
     def _already_met(self) -> set[bytes]:
         ids = [cid for one in self._run for cid in dict.fromkeys((one.record.id, one.cited.id))]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
+from dataclasses import replace
 
 from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.drops import KIND as DROP
@@ -33,8 +34,9 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import Held, decoded
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
@@ -68,6 +70,10 @@ def ingest(
     known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
     if known is not None and (inner is None or known[1] is not None):
         return Outcome(Status.KNOWN, known[1] or known[0])
+    if inner is not None and is_withheld(db, inner, record.id):
+        inner = replace(inner, understood=False)
+    elif record.kind in DELETING_KINDS and is_withheld(db, record):
+        record = replace(record, understood=False)
     refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
     if refusal is not None:
         if known is not None and refusal.status is Status.RETRACTED:
@@ -85,6 +91,17 @@ def ingest(
     if inner is None:
         return _apply(db, record, _Place(outer, scope, head, now), near, text)
     return _take_inner(db, inner, _Place(outer, scope, head, now), near, text)
+
+
+def take_effect(db: sqlite3.Connection, held: Held) -> None:
+    """Let a record that was withheld do what it says, unless it was deleted meanwhile."""
+    if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (held.record.id,)).rowcount:
+        return
+    if held.record.is_item:
+        note_arrivals(db, [held.rowid])
+        refresh_item(db, held.record.item_id)
+    else:
+        _apply(db, held.record, _Place(held.rowid, held.scope, False, held.received), (), None)
 
 
 def _take_inner(
@@ -212,7 +229,7 @@ def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: C
 def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()) -> None:
     """Take in what the author of an item passed on before the item was here, or was known how to read."""
     waiting = db.execute(
-        "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL",
+        "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL AND understood",
         (item, RELAYED),
     ).fetchall()
     for rowid, scope, block in waiting:
@@ -265,4 +282,4 @@ def add_payload(db: sqlite3.Connection, rowid: int, cid: Cid, size: int) -> None
         )
 
 
-__all__ = ["Outcome", "Status", "add_payload", "ingest", "scope_of", "take_waiting"]
+__all__ = ["Outcome", "Status", "add_payload", "ingest", "scope_of", "take_effect", "take_waiting"]

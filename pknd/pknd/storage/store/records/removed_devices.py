@@ -33,10 +33,11 @@ def is_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> b
 
 
 def is_listed(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
-    """Whether a retraction of the device that signed a record names it, or the sealed record around it."""
+    """Whether a retraction of its device, or its author's departure, names a record or the one around it."""
     row = db.execute(
         "SELECT 1 FROM remaining_record CROSS JOIN device_retraction ON record = retraction"
-        " WHERE id IN (?, ?) AND author = ? AND device = ?",
+        " WHERE id IN (?1, ?2) AND author = ?3 AND device = ?4"
+        " UNION ALL SELECT 1 FROM listed_record WHERE author = ?3 AND id IN (?1, ?2)",
         (record.id, sealed_in, record.author, record.by),
     ).fetchone()
     return row is not None

@@ -11,6 +11,7 @@ from pkn_protocol.trust.quotas import floor_of as lowest_that_fits
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.removal import drop_payload
+from pknd.storage.store.records.sums import held_of
 
 _PAGES_AT_ONCE = 4096
 BEYOND_HORIZON = 4
@@ -44,11 +45,16 @@ def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
 
 def total_bytes(db: sqlite3.Connection) -> int:
     """Count both parts of `usage` together. Unlike them, this reads no record."""
+    files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
+    return database_bytes(db) + int(files)
+
+
+def database_bytes(db: sqlite3.Connection) -> int:
+    """Count the bytes of the pages that are in use."""
     pages, free, size = (
         db.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
     )
-    files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
-    return int((pages - free) * size + files)
+    return int((pages - free) * size)
 
 
 def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
@@ -102,16 +108,16 @@ def drop_payloads(
     db: sqlite3.Connection, me: AuthorId, distances: Mapping[AuthorId, int], *, surplus: int, limit: int
 ) -> int:
     """Delete contents of others' items, farthest and oldest first, until `surplus` bytes are free or `limit`
-    items are done; how many bytes. They can be fetched again."""
+    items are done; how many bytes. Files go before texts. They can be fetched again."""
     rows = db.execute(
-        "SELECT payload.record, record.author, record.received FROM payload"
+        "SELECT payload.record, record.author, record.kind <> 'file', record.received FROM payload"
         " JOIN record ON record.rowid = payload.record WHERE record.author <> ?"
         " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = payload.record)",
         (me,),
     ).fetchall()
-    rows.sort(key=lambda row: (-distances.get(AuthorId(row[1]), BEYOND_HORIZON), row[2], row[0]))
+    rows.sort(key=lambda row: (-distances.get(AuthorId(row[1]), BEYOND_HORIZON), *row[2:], row[0]))
     freed = 0
-    for rowid, _, _ in rows[:limit]:
+    for rowid, *_ in rows[:limit]:
         if freed >= surplus:
             break
         freed += drop_payload(db, rowid)
@@ -120,21 +126,30 @@ def drop_payloads(
 
 def halve_records(db: sqlite3.Connection, author: AuthorId) -> int:
     """Keep the newer half of an author's records, by bytes; how many went."""
+    return cut_records(db, author, Quota(held_of(db, author).bytes // 2))
+
+
+def cut_records(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
+    """Keep the newest of an author's records that fit into a quota; how many went."""
     rows = db.execute(
         "SELECT time, id, length(block) FROM record WHERE author = ? AND wire AND period <> 0"
         " ORDER BY time DESC, id DESC",
         (author,),
     ).fetchall()
     entries = [QuotaEntry(time, Cid(cid), size) for time, cid, size in rows]
-    floor = lowest_that_fits(entries, Quota(sum(entry.size for entry in entries) // 2))
+    floor = lowest_that_fits(entries, quota)
     return 0 if floor is None else forget_below(db, author, Floor(*floor)).records
 
 
-def lift_floors(db: sqlite3.Connection, quota: Callable[[AuthorId], Quota | None]) -> bool:
+def lift_floors(
+    db: sqlite3.Connection, quota: Callable[[AuthorId], Quota | None], *, without: Collection[AuthorId] = ()
+) -> bool:
     """Take away the floors of authors who may have more than twice what is held of them: their quota has
     grown, as a stranger's who is trusted now. Whether there was one."""
     lifted = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():
+        if author in without:
+            continue
         allowed = quota(AuthorId(author))
         count, size = db.execute(
             "SELECT count(*), coalesce(sum(length(block)), 0) FROM record"

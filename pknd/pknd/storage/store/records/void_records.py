@@ -53,6 +53,8 @@ def resume_removals(db: sqlite3.Connection, own: DeviceId) -> None:
 def delete_void(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:
     """Delete the records of a removed device that no retraction lists."""
     remaining = remaining_ids(db, author, device)
+    # A former member's new machine cannot list their work in a circle: it never gets it.
+    remaining.update(cid for (cid,) in db.execute("SELECT id FROM listed_record WHERE author = ?", (author,)))
     rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
     valid = {row for rowid, cid, inner in rows if cid in remaining for row in (rowid, inner)}
     doubt = get_setting(db, doubted_key(author))

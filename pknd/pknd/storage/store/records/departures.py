@@ -1,0 +1,77 @@
+"""Effect of a departure on records that are held: unlisted ones lose their effect, listed ones gain it."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from hashlib import sha256
+
+from pkn_protocol.records.departures import DeparturePart, listed_from
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import ABOUT_KINDS, Record, Retraction
+from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, withheld_of
+from pknd.storage.store.records.ingest import take_effect
+from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.records.remarks import refresh_remarks
+from pknd.storage.store.records.retract import undo_retraction
+from pknd.storage.store.records.versions import refresh_item
+
+
+def digest_of(records: Iterable[Record]) -> bytes:
+    return sha256(b"".join(sorted(one.id for one in records))).digest()
+
+
+def apply_departure(
+    db: sqlite3.Connection, circle: str, person: AuthorId, parts: Collection[DeparturePart], digest: bytes
+) -> bool:
+    """Note a former member with all lists about them. Return whether refused records may come again."""
+    _forget(db, circle, person)
+    since = listed_from(parts)
+    db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, since))
+    db.executemany(
+        "INSERT OR IGNORE INTO listed_record VALUES (?, ?, ?)",
+        [(person, cid, circle) for part in parts for cid in part.ids],
+    )
+    _release(db, person)
+    if since is None:
+        return False
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
+        " AND rowid NOT IN (SELECT inner FROM listed_record CROSS JOIN record USING (id)"
+        "  WHERE listed_record.author = ?1 AND circle = ?2 AND inner NOT NULL)",
+        (person, circle),
+    )
+    late = [held for held in map(held_of_row, rows.fetchall()) if is_withheld(db, held.record)]
+    for held in late:
+        _withhold(db, held)
+    has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
+    return has_removed is not None or any(held.record.kind in DELETING_KINDS for held in late)
+
+
+def apply_return(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
+    """Note that a former member is in the circle again."""
+    _forget(db, circle, person)
+    _release(db, person)
+
+
+def _forget(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
+    db.execute("DELETE FROM former_member WHERE author = ? AND circle = ?", (person, circle))
+    db.execute("DELETE FROM listed_record WHERE author = ? AND circle = ?", (person, circle))
+
+
+def _release(db: sqlite3.Connection, person: AuthorId) -> None:
+    for held in withheld_of(db, person):
+        if not is_withheld(db, held.record):
+            take_effect(db, held)
+
+
+def _withhold(db: sqlite3.Connection, held: Held) -> None:
+    record = held.record
+    db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (held.rowid,))
+    db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
+    if isinstance(record.body, Retraction):
+        undo_retraction(db, record)
+    elif record.kind in ABOUT_KINDS:
+        refresh_remarks(db, record)
+    else:
+        refresh_item(db, record.item_id)

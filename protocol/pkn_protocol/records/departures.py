@@ -1,0 +1,64 @@
+"""Records that list what stays valid of a circle's former member (SPEC, Keeping a circle's work).
+
+Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+
+from pkn_protocol.records.bodies import KEY_BYTES
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.fields import BadField, Fields
+from pkn_protocol.records.id_lists import packed_ids, read_ids
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import TIME_MOST
+from pkn_protocol.records.model import Record
+from pkn_protocol.values import value_class
+
+KIND = "departure"
+_MOST_PARTS = 65_535
+
+
+@value_class
+class DeparturePart:
+    """One of `parts` records. Its writer holds nothing of the person up to `floor`, in ms since 1970."""
+
+    record: Record
+    person: AuthorId
+    ids: tuple[Cid, ...]
+    parts: int
+    floor: int | None
+
+
+def departure_fields(
+    person: AuthorId, ids: Iterable[Cid], *, floor: int | None = None
+) -> list[dict[str, Value]]:
+    """Make the fields of each record of a departure."""
+    lists = packed_ids(ids) or [b""]
+    optional = {} if floor is None else {"floor": floor}
+    return [{"person": person, "ids": one, "parts": len(lists), **optional} for one in lists]
+
+
+def departure_part(record: Record) -> DeparturePart | None:
+    """Read a record of this kind; None if it breaks a rule."""
+    fields = Fields(dict(record.extra))
+    try:
+        return DeparturePart(
+            record,
+            AuthorId(fields.bytes("person", KEY_BYTES)),
+            read_ids(fields),
+            fields.integer("parts", 1, _MOST_PARTS),
+            fields.optional_integer("floor", 0, TIME_MOST),
+        )
+    except BadField:
+        return None
+
+
+def listed_from(parts: Collection[DeparturePart]) -> int | None:
+    """Return the time from which on a person's records must be listed; None without a complete departure."""
+    held = Counter((one.record.by, one.record.time, one.parts) for one in parts)
+    if all(count < expected for (_, _, expected), count in held.items()):
+        return None
+    return max((one.floor + 1 for one in parts if one.floor is not None), default=0)

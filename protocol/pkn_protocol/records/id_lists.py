@@ -1,0 +1,26 @@
+"""Lists of record ids in a field of a sealed record (SPEC, Keeping a circle's work)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pkn_protocol.records.fields import BadField, Fields
+from pkn_protocol.records.ids import Cid, cid_digest, record_cid
+
+IDS_PER_LIST = 440
+"""Their digests leave 1,280 bytes of an inner record for its other fields."""
+_DIGEST_BYTES = 32
+
+
+def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
+    """Divide ids into as few lists as possible."""
+    digests = sorted({cid_digest(cid) for cid in ids})
+    return [b"".join(digests[at : at + IDS_PER_LIST]) for at in range(0, len(digests), IDS_PER_LIST)]
+
+
+def read_ids(fields: Fields) -> tuple[Cid, ...]:
+    """Take the field `ids`. Raises BadField."""
+    data = fields.bytes("ids", 0, IDS_PER_LIST * _DIGEST_BYTES)
+    if len(data) % _DIGEST_BYTES:
+        raise BadField("ids: a digest is cut off")
+    return tuple(record_cid(data[at : at + _DIGEST_BYTES]) for at in range(0, len(data), _DIGEST_BYTES))
