@@ -67,8 +67,8 @@ def _unsent(db: sqlite3.Connection, tags: Collection[bytes], sent: set[Cid]) -> 
     rows = db.execute(
         "SELECT outside.id, outside.scope, outside.block FROM record AS opened"  # noqa: S608
         " CROSS JOIN record AS outside ON outside.inner = opened.rowid"
-        f" WHERE opened.kind IN ({','.join('?' * len(DELETING_KINDS))}) AND opened.understood AND outside.wire"
-        " ORDER BY outside.received DESC",
+        f" WHERE opened.kind IN ({','.join('?' * len(DELETING_KINDS))}) AND outside.wire"
+        " AND opened.understood ORDER BY outside.received DESC",
         DELETING_KINDS,
     )
     with closing(rows):

@@ -1,0 +1,45 @@
+"""Connections to the holders of a circle's file. In a large circle they are seldom among the neighbours."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.channel.messages import Contact
+from pkn_protocol.records.model import Record
+from pknd.network.reach.meetings import Meetings
+from pknd.social.trust.holders import present_copies
+from pknd.storage.store.contents.circle_contents import stated_copies
+
+_MOST_DIALLED = 4
+_PATIENCE_SECONDS = 5.0
+
+
+async def reach_holder(meetings: Meetings, record: Record) -> None:
+    """Try to connect to a machine that has a file, unless one is connected."""
+    env, view, network = meetings.env, meetings.people.view, meetings.network
+    if record.kind != "file" or not (members := view.members(record.audience or "") - view.blocked):
+        return
+    stated = await env.store.read(lambda db: stated_copies(db, now=env.now(), of=record.id))
+    copies = present_copies({**stated.get(record.id, {}), (record.author, record.by): 0}, members, view)
+    contacts = [Contact(device, author) for author, device in copies if device != env.keys.device]
+    if any(network.is_connected(one.device) for one in contacts):
+        return
+    present = meetings.friends.present()
+    contacts.sort(key=lambda one: one not in present)
+    tries = [meetings.tasks.begin(_reach(meetings, one, one in present)) for one in contacts[:_MOST_DIALLED]]
+    # The download then tells the user that nobody has the file.
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_PATIENCE_SECONDS):
+            while tries and not any(network.is_connected(one.device) for one in contacts):
+                tries = list((await asyncio.wait(tries, return_when=asyncio.FIRST_COMPLETED))[1])
+
+
+async def _reach(meetings: Meetings, contact: Contact, is_present: bool) -> None:
+    if is_present:
+        await meetings.meet_now(contact)
+    for host, port in meetings.dialer.addresses(contact.device):
+        if not meetings.network.is_connected(contact.device):
+            with suppress(OSError, ChannelError):
+                await meetings.network.dial(host, port, expected=contact.device)

@@ -1,0 +1,92 @@
+"""The contents of named circles: files with their copies, and texts that are missing or have no copy."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from typing import NamedTuple, TypeAlias
+
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.copies import KIND, read_copies
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
+from pknd.storage.store.records.lookup import decoded
+
+Copies: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
+"""The devices that have a file, each with the time at which it said so."""
+
+
+class Content(NamedTuple):
+    """The payload of one version in a circle."""
+
+    row: int
+    id: Cid
+    author: AuthorId
+    circle: str
+    is_head: bool
+    payload: Cid
+    size: int
+    is_here: bool
+
+
+_FROM_RECORDS = "record CROSS JOIN payload ON payload.record = record.rowid"
+_FROM_PAYLOADS = "payload CROSS JOIN record ON record.rowid = payload.record"
+
+
+def files_in(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
+    """List all versions of the files in some circles."""
+    return _contents(db, circles, f"{_FROM_RECORDS} WHERE kind = 'file'", files=True)
+
+
+def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
+    """List the texts that are not here, old versions too."""
+    return _contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
+
+
+def uncopied_texts(db: sqlite3.Connection, circles: Collection[str], me: AuthorId) -> list[Content]:
+    """List the user's current texts that no other machine is known to have."""
+    rows = f"{_FROM_RECORDS} WHERE author = ? AND +head AND record.rowid NOT IN copied_text"
+    return _contents(db, circles, rows, me, files=False)
+
+
+def note_copied(db: sqlite3.Connection, versions: Iterable[Cid]) -> None:
+    db.executemany(
+        "INSERT OR IGNORE INTO copied_text SELECT rowid FROM record WHERE id = ?",
+        [(one,) for one in versions],
+    )
+
+
+def stated_copies(db: sqlite3.Connection, *, now: int, of: Cid | None = None) -> dict[Cid, Copies]:
+    """Read what devices have said of their copies, by version; with `of`, of that version at least."""
+    rows = db.execute(
+        "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"
+        " AND (expires IS NULL OR expires > ?) AND instr(block, ?) ORDER BY time, id",
+        (KIND, now + MOST_AHEAD_MS, now, b"" if of is None else cid_digest(of)),
+    )
+    found: dict[Cid, Copies] = defaultdict(dict)
+    for record in (decoded(block) for (block,) in rows):
+        for version, is_held in read_copies(record).items():
+            if is_held:
+                found[version][record.author, record.by] = record.time
+            else:
+                found[version].pop((record.author, record.by), None)
+    return found
+
+
+def _contents(
+    db: sqlite3.Connection, circles: Collection[str], rows: str, *values: object, files: bool
+) -> list[Content]:
+    found = db.execute(
+        "SELECT record.rowid, id, author, audience, head, cid, size, complete,"  # noqa: S608
+        f" CASE kind WHEN 'file' THEN block END FROM {rows}"
+        f" AND audience IN ({','.join('?' * len(circles))}) AND +shown",
+        (*values, *circles),
+    )
+    return [Content(*row) for *row, block in found if _is_file(block) == files]
+
+
+def _is_file(block: bytes | None) -> bool:
+    item = None if block is None else decoded(block).body
+    return isinstance(item, Item) and item.payload is not None and not is_text(item.payload)
