@@ -44,7 +44,7 @@ def rank_among(people: Iterable[AuthorId], me: AuthorId, payload: Cid) -> int:
 
 
 def turns_to_wait(me: AuthorId, payload: Cid, members: Set[AuthorId], holders: Set[AuthorId]) -> int | None:
-    """Return the turns after which a member copies a file; None: no need. `members` are all but its author."""
+    """Return the turns after which a member copies a file, if at all. `members` are all but its author."""
     missing = HOLDERS - len(holders)
     if missing <= 0 or me in holders or me not in members:
         return None
