@@ -1,4 +1,4 @@
-"""`pkn circle`: new, list, show, add, remove, delete, leave, join."""
+"""`pkn circle`: new, list, show, add, remove, accept, delete, leave, join."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ import click
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
+from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.circles import (
+    ACCEPT_IN_CIRCLE,
     ADD_TO_CIRCLE,
     CIRCLE,
     CIRCLES,
@@ -88,8 +90,19 @@ def list_circles(app: App) -> None:
 )
 @click.argument("name")
 def show(app: App, name: str) -> None:
-    """Show who is in a circle."""
-    _print(app, app.answer(CIRCLE.of(name)))
+    """Show who is in a circle.
+
+    It also lists what exists on one machine only, and late changes by former members.
+    """
+    shown = app.answer(CIRCLE.of(name))
+    _print(app, shown)
+    if shown.work is not None:
+        for line in work_lines(shown.work):
+            app.say(line)
+        for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.mine):
+            app.note(
+                f"to let them count: {app.typed(f'circle accept {shlex.quote(name)} {key_ref(author)}')}"
+            )
 
 
 @command(
@@ -120,6 +133,18 @@ def remove(app: App, name: str, people: tuple[str, ...]) -> None:
     They get nothing that is published from now on. They keep what they have.
     """
     _changed(app, app.answer(REMOVE_FROM_CIRCLE.of(name), CircleRequest(people)))
+
+
+@command("accept", prints="the circle's name and its people.", examples=["pkn circle accept garden bruno"])
+@click.argument("name")
+@click.argument("people", nargs=-1, required=True)
+def accept(app: App, name: str, people: tuple[str, ...]) -> None:
+    """Accept late changes by former members.
+
+    Notes, edits and retractions that came after a removal have no effect until then. See them first with pkn
+    circle show: an accepted retraction deletes for good.
+    """
+    _changed(app, app.answer(ACCEPT_IN_CIRCLE.of(name), CircleRequest(people)))
 
 
 @command("delete", prints="the name of the circle.", examples=["pkn circle delete garden"])
@@ -185,7 +210,7 @@ def _called(member: CircleMember) -> str:
     return claimed_name(member.name) if member.claimed else harmless(member.name)
 
 
-for _subcommand in (new, list_circles, show, add, remove, delete, leave, join):
+for _subcommand in (new, list_circles, show, add, remove, accept, delete, leave, join):
     circle.add_command(_subcommand)
 
 COMMAND = circle

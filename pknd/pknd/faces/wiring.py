@@ -47,6 +47,7 @@ class FacesWing:
         report.add_check(self.review.alerts)
         report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
+        report.add_check(network.mirror.alerts)
         report.add_check(network.port_mapper.alerts)
 
     async def start(self) -> None:

@@ -61,7 +61,7 @@ class PeerHandlers:
         self.wing.dialer.met(link.peer.device)
         self.wing.reach.met(link)
         await self.wing.directory.remember(link)
-        self.wing.holding.look_for_work(retry=self.is_near(link.peer.author))
+        self.wing.mirror.look_for_work(retry=self.is_near(link.peer.author))
         self.wing.fetcher.look_for_work()
         self.wing.late_writes.begin(self.met(link))
         self.wing.joining.met(link)

@@ -20,6 +20,7 @@ from pknd.base.tasks import Loop, Tasks
 from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
+from pknd.network.contents.mirror import ContentMirror
 from pknd.network.contents.sketch_check import SketchCheck
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
@@ -39,7 +40,7 @@ from pknd.network.peers.network_watch import NetworkWatch
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.port_mapping.need import expects_others
-from pknd.network.reach.holding import Holding
+from pknd.network.reach.holders import reach_holder
 from pknd.network.reach.report import ReachReport
 from pknd.network.reach.service import Reach
 from pknd.network.retention import Retention
@@ -111,9 +112,15 @@ class NetworkWing:
         self.retention = Retention(env, people, online=channel.authors, max_disk=max_disk)
         self.sketches = SketchCheck(env, found_out=people.refresh)
         self.fetcher = fetcher = Fetcher(
-            env, people, channel, self.retention, self.sketches, catching_up=lambda: sync.progress().known > 0
+            env,
+            people,
+            channel,
+            self.retention,
+            self.sketches,
+            catching_up=lambda: sync.progress().known > 0,
+            reach_holder=partial(reach_holder, reach.meetings),
         )
-        self.holding = Holding(env, config, people, channel, fetcher, self.retention)
+        self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
         self.recovery_writer = RecoveryWriter(env, sync.announce)
         self.invitations = desk = InvitationDesk(
             env,
@@ -147,7 +154,7 @@ class NetworkWing:
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
             "reach": self.reach.run,
-            "hold": self.holding.run,
+            "mirror": self.mirror.run,
             "join": self.joining.run,
             "seats": self.seats.run,
             "own state": self.exchange.run,
@@ -173,6 +180,7 @@ class NetworkWing:
         """Pass on own records that are new."""
         self.sync.announce(records)
         self.recovery_writer.published(records)
+        self.mirror.look_for_work()
         if self._env.store.pause.is_on:
             self.late_writes.begin(
                 self._social.people.release_keys([one for one in records if one.kind != "grant"])
@@ -213,7 +221,7 @@ class NetworkWing:
         if await self._social.recovery.arrived(taken.added):
             await self._social.changed.tell()
         self.fetcher.look_for_work()
-        self.holding.look_for_work()
+        self.mirror.look_for_work()
 
     async def _people_changed(self) -> None:
         await self.sync.people_changed()
@@ -222,7 +230,7 @@ class NetworkWing:
         self.dialer.retry_all()
         self.dialer.people_changed(self._social.people.view.neighbours)
         self.fetcher.look_for_work()
-        self.holding.look_for_work()
+        self.mirror.look_for_work()
         await self.reach.consent_changed()
         await self.port_mapper.need_changed()
 
@@ -236,7 +244,9 @@ class NetworkWing:
 
     async def _config_changed(self, config: Config) -> None:
         self.port_mapper.look_again()
-        self.holding.look_for_work()
+        await self.sync.use_room()
+        self.fetcher.look_for_work()
+        self.mirror.look_for_work(retry=True)
         await self.reach.consent_changed()
         self.exchange.look_for_changes()
 

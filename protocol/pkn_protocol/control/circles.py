@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.circle_work import CircleWork
 from pkn_protocol.control.routes import NOTHING, Route
 
 
@@ -34,6 +35,8 @@ class Circle:
     members: tuple[CircleMember, ...]
     items: int
     warnings: tuple[str, ...] = ()
+    work: CircleWork | None = None
+    """Absent in the list of circles, and unless the user is in it."""
     leavers: tuple[CircleMember, ...] = ()
     """People who left by themselves. They can come back until the owner removes them."""
 
@@ -58,6 +61,9 @@ CIRCLE = Route("GET /v1/circles/{circle}", NOTHING, Circle, "Show a circle")
 NEW_CIRCLE = Route("POST /v1/circles/{circle}/new", CircleRequest, Circle, "Make a circle; ignores `past`")
 ADD_TO_CIRCLE = Route("POST /v1/circles/{circle}/add", CircleRequest, Circle, "Add people")
 REMOVE_FROM_CIRCLE = Route("POST /v1/circles/{circle}/remove", CircleRequest, Circle, "Remove people")
+ACCEPT_IN_CIRCLE = Route(
+    "POST /v1/circles/{circle}/accept", CircleRequest, Circle, "Accept late changes by former members"
+)
 DELETE_CIRCLE = Route("POST /v1/circles/{circle}/delete", NOTHING, Circle, "Delete an own circle")
 LEAVE_CIRCLE = Route("POST /v1/circles/{circle}/leave", NOTHING, Circle, "Leave another person's circle")
 JOIN_CIRCLE = Route("POST /v1/circles/{circle}/join", NOTHING, Circle, "Join another person's circle")

@@ -21,7 +21,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/circles", _all),
         web.get("/circle", _one),
-        web.post("/circles/{act:new|add|remove|delete|leave|join|default}", _act),
+        web.post("/circles/{act:new|add|remove|accept|delete|leave|join|default}", _act),
     ]
 
 
@@ -61,7 +61,7 @@ async def _act(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     circles, name, act = face.services.circles, field(fields, "name"), request.match_info["act"]
     people = tuple(one for one in fields.getall("person", ()) if isinstance(one, str))
-    with_people = {"new": circles.new, "add": circles.add, "remove": circles.remove}
+    with_people = {"new": circles.new, "add": circles.add, "remove": circles.remove, "accept": circles.accept}
     if act in with_people:
         wanted = CircleRequest(people, field(fields, "past") == "yes", field(fields, "called") or None)
         circle = await with_people[act](name, wanted)

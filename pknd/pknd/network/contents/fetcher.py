@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from typing import Protocol
@@ -101,7 +101,8 @@ class SharedDownload:
 class Fetcher:
     """One download an item; requests for the same item share it.
 
-    `catching_up` tells whether many records are still expected.
+    `catching_up` tells whether many records are still expected. `reach_holder` connects to a machine that
+    has a content.
     """
 
     def __init__(
@@ -112,6 +113,7 @@ class Fetcher:
         room: Room,
         sketches: SketchCheck,
         catching_up: Callable[[], bool] = lambda: False,
+        reach_holder: Callable[[Record], Awaitable[None]] | None = None,
     ) -> None:
         self._env = env
         self._sketches = sketches
@@ -119,6 +121,7 @@ class Fetcher:
         self._people = people
         self._network = network
         self._room = room
+        self._reach_holder = reach_holder
         self._catching_up = catching_up
         self._running: dict[int, SharedDownload] = {}
         self._passed: set[Cid] = set()
@@ -158,13 +161,13 @@ class Fetcher:
                 return
             await asyncio.sleep(LOOK_AGAIN_S)
 
-    async def fetch(self, held: Held, timeout_s: float) -> bool:
+    async def fetch(self, held: Held, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
 
         Raises:
             DomainError: the content does not fit into the room for others' contents, or on the disk.
         """
-        async with self.following(held) as fetching:
+        async with self.following(held, dial=dial) as fetching:
             if fetching is None:
                 return True
             fetching.goes_on = True
@@ -172,16 +175,16 @@ class Fetcher:
             return fetching.is_over and fetching.result()
 
     @asynccontextmanager
-    async def following(self, held: Held) -> AsyncIterator[SharedDownload | None]:
+    async def following(self, held: Held, *, dial: bool = True) -> AsyncIterator[SharedDownload | None]:
         """Follow the download of an item's content; None if the content is here.
 
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
-        so.
+        so. Without `dial` only connected peers are asked.
         """
         if await self._env.store.read(lambda db: is_complete(db, held.rowid)):
             yield None
             return
-        fetching = self._running.get(held.rowid) or self._begin(held)
+        fetching = self._running.get(held.rowid) or self._begin(held, dial=dial)
         if fetching is None:
             raise LookupError("an item without content")
         fetching.followers += 1
@@ -199,7 +202,7 @@ class Fetcher:
     async def stop(self) -> None:
         await self._tasks.stop()
 
-    def _begin(self, held: Held) -> SharedDownload | None:
+    def _begin(self, held: Held, *, dial: bool) -> SharedDownload | None:
         item = held.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
@@ -213,7 +216,7 @@ class Fetcher:
         download = ContentDownload(
             self._env, self._links, row, record.author, record.by, item.payload, absent
         )
-        task = self._tasks.begin(self._run(download, held, item.payload.size))
+        task = self._tasks.begin(self._run(download, held, item.payload.size, dial=dial))
         fetching = SharedDownload(download, task)
         self._running[held.rowid] = fetching
 
@@ -225,11 +228,13 @@ class Fetcher:
         task.add_done_callback(over)
         return fetching
 
-    async def _run(self, download: ContentDownload, held: Held, size: int) -> bool:
+    async def _run(self, download: ContentDownload, held: Held, size: int, *, dial: bool) -> bool:
         # The ceiling is for the contents of others.
         if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
+        if dial and self._reach_holder is not None:
+            await self._reach_holder(held.record)
         try:
             complete = await download.run()
             if complete:
@@ -250,8 +255,8 @@ class Fetcher:
             # Blocks of own items are let go only on request: perhaps no other device has them.
             await self._env.store.write(lambda db: let_go_of_spoiled(db, files, unless_of=view.me))
         near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
-        near |= view.companions
-        closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.companions
+        near |= view.writers
+        closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.writers
         if records := self.withheld.records:
             self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
         if len(self._passed) > _MOST_PASSED:
@@ -296,7 +301,7 @@ class Fetcher:
             if not left:
                 yield []
             for request in in_requests([record for row, record in left.items() if row not in self._running]):
-                rows = await self._fetch_small(request)
+                rows = await self.fetch_small(request)
                 if came := [left.pop(row).id for row in rows if row in left]:
                     self.withheld.forget(came)
                     yield came
@@ -307,7 +312,8 @@ class Fetcher:
                 await self._download(await read(partial(_still_held, listed=batch)))
                 yield [cid for _, cid in batch]
 
-    async def _fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
+    async def fetch_small(self, wanted: Sequence[SmallContent]) -> list[int]:
+        """Fetch a part of `in_requests`, and return the rows whose content is here now."""
         neighbours = self._people.view.neighbours
         try:
             rows = await self._small.fetch(
@@ -340,7 +346,7 @@ class Fetcher:
                 few = len(self._running) < _MOST_BESIDE
                 patience = _SHORT_PATIENCE_S if few else _BACKGROUND_PATIENCE_S
                 try:
-                    await self.fetch(held, patience)
+                    await self.fetch(held, patience, dial=False)
                 except DomainError as error:
                     log.event("fetch.failed", LogLevel.WARNING, error=error.message)
 

@@ -89,6 +89,10 @@ class Meetings:
                 self.tasks.begin(self._try(contact, plan))
         return min(pauses, default=None)
 
+    async def meet_now(self, contact: m.Contact) -> None:
+        """Meet a device that is present, even if there are enough neighbours."""
+        await self._meet(contact, _Plan(0, introducers=self.friends.present().get(contact, [])))
+
     def lost(self, link: Link) -> None:
         """Note the end of a connection. One that was refused or short is not repeated at once."""
         plan, now = self._plans.get(contact_of(link.peer)), self.env.monotonic()

@@ -240,6 +240,11 @@ class Sync:
         await self._refresh()
         self._do(self._node.grants_due(self._env.now()))
 
+    async def use_room(self) -> None:
+        """Want the records again that were cut off in circles, if there is room now."""
+        if self._floors and await self._env.store.read(self.shares.has_gained_room):
+            await self.people_changed()
+
     def _begin(self, peer: PeerConnection) -> None:
         link = peer.link.peer
         self._served[peer.conn] = peer
@@ -402,8 +407,7 @@ class Sync:
     async def _end_pauses(self) -> None:
         while True:
             await asyncio.sleep(_LONGEST_SLEEP_S)
-            if self._floors and await self._env.store.read(self.shares.has_gained_room):
-                await self.people_changed()
+            await self.use_room()
             if self.shares.end_pauses():
                 self._refresh_due.set()
 

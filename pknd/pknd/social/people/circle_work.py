@@ -68,7 +68,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             )
         if view.me in view.removers(audience) and _withheld(db, view, audience):
             text = f"{name} has late changes by former members, which count only if you accept them"
-            alerts.append(Alert("circle-withheld", text))
+            alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
     return alerts
 
 

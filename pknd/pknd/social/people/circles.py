@@ -28,9 +28,11 @@ from pkn_protocol.records.rosters import (
 )
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
+from pknd.social.people.circle_work import circle_work
 from pknd.social.people.references import find_person
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import circle_label, circles_called, find_circle, find_own_circle
+from pknd.social.trust.departures import write_departure, writing_key
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
 from pknd.social.trust.seats import is_suspended
@@ -69,7 +71,12 @@ class NamedCircles:
     async def circle(self, ref: str) -> Circle:
         view = self._people.view
         found = _any_circle(view, ref)
-        return await self._env.store.read(lambda db: shown_circle(db, view, found))
+
+        def work(db: sqlite3.Connection) -> Circle:
+            kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
+            return replace(shown_circle(db, view, found), work=kept)
+
+        return await self._env.store.read(work)
 
     async def new(self, name: str, request: CircleRequest) -> Circle:
         """Make a circle of these people and the user."""
@@ -158,6 +165,24 @@ class NamedCircles:
             await self._env.store.read(lambda db: find_person(db, view, person))
             in find_circle(view, ref).members
         )
+
+    async def accept(self, ref: str, request: CircleRequest) -> Circle:
+        """Let the withheld records of former members count, as far as they are here."""
+        view, circle = self._people.view, self._own(ref)
+
+        def work(db: sqlite3.Connection) -> list[Record]:
+            people, key = _found(db, view, request.people), writing_key(db, view, circle.id)
+            if not people or key is None:
+                raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
+            for person in people:
+                if person not in view.former_members(circle.id):
+                    raise self._conflict(f"{self._called(person)} is no former member of {circle.name}")
+            return [
+                one for person in people for one in write_departure(db, self._env, circle.id, key, person)
+            ]
+
+        await self._change(work)
+        return _with_warning(await self.circle(ref), "their changes up to now count for all members")
 
     async def delete(self, ref: str) -> Circle:
         """Remove everybody from an own circle, and the circle from the list."""

@@ -92,6 +92,25 @@ class PeopleView:
         member = only_member(audience)
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
+    def members(self, circle: str) -> frozenset[AuthorId]:
+        """Return all people of a circle that the user is in, the user too."""
+        return self.circles[circle].people if circle in self.circles else frozenset()
+
+    def former_members(self, circle: str) -> frozenset[AuthorId]:
+        return self.circles[circle].former if circle in self.circles else frozenset()
+
+    def removers(self, circle: str) -> frozenset[AuthorId]:
+        """Return the people whose `departure` records count: all who are or were admins."""
+        return frozenset({self.circles[circle].owner}) if circle in self.circles else frozenset()
+
+    @property
+    def writers(self) -> frozenset[AuthorId]:
+        """The present and former members of the user's circles, without the user and blocked people."""
+        people = frozenset[AuthorId]().union(
+            *map(self.members, self.circles), *map(self.former_members, self.circles)
+        )
+        return people - self.blocked - {self.me}
+
     def distance(self, author: AuthorId, audience: str | None) -> int | None:
         """Return the distance of a record by an author for an audience."""
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
