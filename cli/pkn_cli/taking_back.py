@@ -39,6 +39,8 @@ def described(planned: RetractSummary) -> Iterator[str]:
     if more := len(planned.items) - named:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
+    if archived := sum(one.archived for one in planned.items):
+        yield f"{count(archived, 'page')} that others wrote on will be archived instead; --erase deletes"
     yield from attachment_lines(planned.attachments)
 
 

@@ -34,11 +34,11 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
             await a.social.circles.remove("removed", CircleRequest(("Chiara",)))
             await a.social.circles.delete("deleted")
             await until("Chiara to be out", lambda: not c.social.people.view.circles)
+            await until("Anna to know", lambda: not a.social.people.view.companions)
             keys = keys_at(chiara)
         for to in audiences[:2]:
             assert await named(anna, await note(anna, "Never hers", to)) == {}
-        # Anna cannot know that Chiara has left the last circle.
-        assert [await named(anna, item) for item in first] == [{"Chiara": True}] * 3 + [{}]
+        assert [await named(anna, item) for item in first] == [{"Chiara": True}] * 4
         async with chiara.running():
             await meet(chiara, anna)
             await until_titles(set(audiences), chiara)

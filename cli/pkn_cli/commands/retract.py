@@ -26,7 +26,7 @@ from pkn_cli.taking_back import (
     planned_retraction,
     retract_items,
 )
-from pkn_protocol.control.items import ITEM, RETRACT, ShowOptions
+from pkn_protocol.control.items import ITEM, RETRACT, RetractOptions, ShowOptions
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 
 _COMMENT_COLUMNS = 60
@@ -45,8 +45,9 @@ _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
 )
 @click.argument("what", nargs=-1, metavar="[ITEM|PATH]...")
 @click.option("--import", "last_import", is_flag=True, help="Everything that the last import added.")
+@click.option("--erase", is_flag=True, help="Also delete a circle's pages that others wrote on.")
 @options.yes()
-def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> None:
+def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes: bool) -> None:
     """Retract items or comments for good.
 
     This deletes all versions here, and every honest peer that hears of it deletes them too. There is no undo,
@@ -57,13 +58,18 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
 
     Pictures and attachments go with their note, unless another note shows them or you published them on
     their own.
+
+    A circle's page that others wrote on is archived instead: a notice replaces its text, and its history
+    stays.
     """
     if not what and not last_import:
         raise click.UsageError(
             "name an item, a file or a folder, or use --import", click.get_current_context()
         )
     if not yes and not can_ask():
-        typed = " ".join([*map(shlex.quote, what), *(["--import"] if last_import else [])])
+        typed = " ".join(
+            [*map(shlex.quote, what), *(["--import"] if last_import else []), *(["--erase"] if erase else [])]
+        )
         raise Failure(
             "usage",
             f"retracting {typed} cannot be undone, and there is no terminal to ask on",
@@ -73,47 +79,63 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, yes: bool) -> No
     what = tuple(_numbered(app, one) for one in what)
     paths = [one for one in what if _is_path(app, one)]
     if len(what) == 1 and not paths and not last_import:
-        _retract_one(app, what[0], yes=yes)
+        _retract_one(app, what[0], yes=yes, archive=not erase)
         return
     items = tuple(one for one in what if one not in paths)
-    request = RetractRequest(items, tuple(map(os.path.abspath, paths)), last_import)
+    request = RetractRequest(items, tuple(map(os.path.abspath, paths)), last_import, archive=not erase)
     if not yes:
         planned = planned_retraction(app, request)
         for line in described(planned):
             click.echo(line, err=True)
         confirm("Retract for good?", otherwise="nothing was retracted")
         # Only the items that were shown: an import may have added more since.
-        request = RetractRequest(tuple(one.id for one in planned.items))
+        request = RetractRequest(tuple(one.id for one in planned.items), archive=not erase)
     reply = retract_items(app, request)
     done = app.result(RetractSummary, reply)
     deleted = count(sum(one.versions for one in done.items), "version")
-    app.say(f"{count(len(done.items), 'item')} retracted, {deleted} deleted here")
+    archived = [one.id for one in done.items if one.archived]
+    app.say(f"{count(len(done.items) - len(archived), 'item')} retracted, {deleted} deleted here")
+    _name_archived(app, archived)
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
 
 
-def _retract_one(app: App, item: str, *, yes: bool) -> None:
+def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
     if not yes and (comment := comment_named(app, item)) is not None:
         text = clip(title_of(comment.text), _COMMENT_COLUMNS)
         confirm(f"Retract the comment {text!r} for good?", otherwise="nothing was retracted")
         item = comment.id
     elif not yes:
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
-        if detail.linked:
+        archives = archive and detail.joint
+        if detail.linked and not archives:
             for line in attachment_lines(planned_retraction(app, RetractRequest((detail.item,))).attachments):
                 click.echo(line, err=True)
+        named = f"{item_ref(detail.item)} {title_of(detail.title)!r}"
+        versions = count(detail.versions, "version") + (", those of others too" if detail.joint else "")
         confirm(
-            f"Retract {item_ref(detail.item)} {title_of(detail.title)!r} "
-            f"({count(detail.versions, 'version')}) for good?",
+            f"Others wrote on {named} too. Archive it?"
+            if archives
+            else f"Retract {named} ({versions}) for good?",
             otherwise="nothing was retracted",
         )
         item = detail.item
-    done = app.answer(RETRACT.of(item))
+    done = app.answer(RETRACT.of(item), RetractOptions(archive))
+    if done.archived:
+        _name_archived(app, [done.id])
+        return
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
+
+
+def _name_archived(app: App, items: list[str]) -> None:
+    for item in items:
+        app.say(f"{item_ref(item)}  archived, because others wrote on it; members still read its history")
+    if items:
+        app.note(f"to delete all versions: {app.typed('retract --erase ' + ' '.join(map(item_ref, items)))}")
 
 
 def _numbered(app: App, what: str) -> str:

@@ -146,7 +146,7 @@ class ItemsService(Protocol):
     async def edit(self, ref: str, request: EditRequest) -> Published:
         """Write the next version of an item or a comment."""
 
-    async def retract(self, ref: str) -> Retracted:
+    async def retract(self, ref: str, *, archive: bool = False) -> Retracted:
         """Retract an item or one remark."""
 
     async def comment(self, ref: str) -> Comment:
@@ -348,6 +348,8 @@ class CirclesService(Protocol):
     async def remove(self, ref: str, request: CircleRequest) -> Circle: ...
 
     async def delete(self, ref: str) -> Circle: ...
+
+    async def accept(self, ref: str, request: CircleRequest) -> Circle: ...
 
     async def leave(self, ref: str) -> Circle: ...
 

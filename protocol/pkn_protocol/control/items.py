@@ -93,6 +93,15 @@ class Retracted:
     versions: int
     attachments: tuple[AttachmentOutcome, ...] = ()
     former_readers: tuple[FormerReader, ...] = ()
+    archived: bool = False
+    """Nothing is deleted, and `retraction` is the version with the notice."""
+
+
+@dataclass(frozen=True, slots=True)
+class RetractOptions:
+    """`archive`: a circle's page that others wrote on gets a version with a notice, and keeps its history."""
+
+    archive: bool = False
 
 
 class TextState(StrEnum):
@@ -268,6 +277,8 @@ class ItemDetail:
     hidden_comments: tuple[str, ...] = ()
     source_file: str | None = None
     targets: dict[str, str] = field(default_factory=dict)
+    joint: bool = False
+    """The user began this page of a circle, and others wrote on it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -355,5 +366,11 @@ FETCH = Work(
 )
 HISTORY = Route("GET /v1/items/{item}/history", NOTHING, History, "List the versions")
 EDIT = Route("PUT /v1/items/{item}", EditRequest, Published, "Write the next version", large=True, slow=True)
-RETRACT = Route("DELETE /v1/items/{item}", NOTHING, Retracted, "Retract an item, a comment or a share")
+RETRACT = Route(
+    "DELETE /v1/items/{item}",
+    RetractOptions,
+    Retracted,
+    "Retract an item, a comment or a share",
+    parameters=RetractOptions,
+)
 TAGS = Route("GET /v1/tags", TagFilter, Tags, "List tags")

@@ -168,6 +168,8 @@ class RetractRequest:
     paths: tuple[str, ...] = ()
     last_import: bool = False
     dry_run: bool = False
+    archive: bool = False
+    """Archive the pages of circles that others wrote on, in place of retracting them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,6 +193,8 @@ class RetractedItem:
     audience: str
     versions: int
     retraction: str = ""
+    archived: bool = False
+    """Nothing is deleted, and `retraction` is the version with the notice."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -108,7 +108,7 @@ def _items(router: Router, to: Services) -> None:
     bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
     bind(items.HISTORY, to.items.history)
     bind(items.EDIT, to.items.edit)
-    bind(items.RETRACT, to.items.retract)
+    bind(items.RETRACT, lambda ref, asked: to.items.retract(ref, archive=asked.archive))
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
     bind(pages.CUT, to.pages.cut)

@@ -311,7 +311,11 @@ async def _retract(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     if field(fields, "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    done = await face.services.items.retract(request.match_info["item"])
+    done = await face.services.items.retract(
+        request.match_info["item"], archive=field(fields, "erase") != "yes"
+    )
+    if done.archived:
+        return go_to(f"/items/{done.id}")
     back = field(fields, "back")
     onward = f"/items/{back}#comments" if back else "/"
     if done.former_readers:

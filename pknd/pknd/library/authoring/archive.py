@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.excerpts import clipped
 from pknd.formats.capture.markdown import capture_markdown
@@ -28,9 +29,12 @@ def is_joint_page(db: sqlite3.Connection, view: PeopleView, item: Cid) -> bool:
     )
 
 
-def archived_version(db: sqlite3.Connection, item: Cid, title: str, circle: str) -> Draft:
+def archived_version(db: sqlite3.Connection, item: Cid, circle: str) -> Draft:
     """Draft a version that replaces all current ones with a notice."""
     found = versions(db, item)
+    title = next(
+        (one.record.body.title for one in found if one.head and isinstance(one.record.body, Item)), ""
+    )
     title = clipped(title.removesuffix(_MARK), TITLE_BYTES - len(_MARK)) + _MARK
     notice = replace(
         capture_markdown(_TEXT, fallback_title=title), kind=ItemKind.PAGE, title=title, tags=(_TAG,)

@@ -25,6 +25,7 @@ from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
+from pknd.library.authoring.archive import archived_version, is_joint_page
 from pknd.library.authoring.attachments import Attachment, attachments_of
 from pknd.library.authoring.carry_over import stored_text
 from pknd.library.authoring.fingerprints import fingerprint
@@ -44,6 +45,7 @@ from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import (
     SourceFile,
+    forget_sources,
     note_retracted_text,
     source_at,
     sources_below,
@@ -62,6 +64,7 @@ class _Planned:
     title: str
     audience: str | None
     versions: int
+    archive: bool = False
 
 
 class Retracting:
@@ -70,15 +73,24 @@ class Retracting:
         self._publisher = publisher
         self._people = people
 
-    async def one(self, ref: str) -> Retracted:
+    async def one(self, ref: str, *, archive: bool = False) -> Retracted:
         """Retract the item or remark that a reference names; returns when its traces are erased."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
+        if archive:
+            [planned] = await self._sparing([planned])
         attachments = await self._attachments([planned])
         former = await self._former_readers([planned])
         followed = tuple([await self._follow(one) for one in attachments])
         done = await self._retract(planned)
         await self._env.store.erase_traces()
-        return Retracted(done.id, done.retraction, done.versions, attachments=followed, former_readers=former)
+        return Retracted(
+            done.id,
+            done.retraction,
+            done.versions,
+            attachments=followed,
+            former_readers=former,
+            archived=done.archived,
+        )
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Retract all that a request names, the newest first; a dry run says what that is.
@@ -88,12 +100,16 @@ class Retracting:
         """
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
+        if request.archive:
+            planned = await self._sparing(planned)
         attachments = await self._attachments(planned)
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
         if request.dry_run:
             told = (
-                RetractedItem(cid_text(one.item), one.title, self._readers(one), one.versions)
+                RetractedItem(
+                    cid_text(one.item), one.title, self._readers(one), one.versions, archived=one.archive
+                )
                 for one in planned
             )
             yield RetractSummary(
@@ -118,15 +134,25 @@ class Retracting:
             await self._env.store.erase_traces()
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
+    async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
+        """Mark the pages to archive."""
+        view = self._people.view
+        return await self._env.store.read(
+            lambda db: [
+                replace(one, versions=0, archive=True) if is_joint_page(db, view, one.item) else one
+                for one in planned
+            ]
+        )
+
     async def _former_readers(self, planned: Sequence[_Planned]) -> tuple[FormerReader, ...]:
-        items, view = [(one.item, one.audience) for one in planned], self._people.view
+        items, view = [(one.item, one.audience) for one in planned if not one.archive], self._people.view
         found = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
             FormerReader(did_key(one), *view.name(one), found[one]) for one in sorted(found, key=view.name)
         )
 
     async def _attachments(self, planned: Sequence[_Planned]) -> list[Attachment]:
-        items, view = [one.item for one in planned], self._people.view
+        items, view = [one.item for one in planned if not one.archive], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
@@ -158,7 +184,17 @@ class Retracting:
         def remember(db: sqlite3.Connection) -> None:
             for file, text in texts:
                 note_retracted_text(db, file, text)
+            if one.archive:
+                forget_sources(db, one.item)
 
+        if one.archive and (circle := one.audience) is not None:
+            draft = await self._env.store.read(lambda db: archived_version(db, one.item, circle))
+            epochs = {circle: await self._publisher.epoch(circle)}
+            [made] = await asyncio.to_thread(self._publisher.make_all, [draft], epochs)
+            await self._publisher.write([made], along=remember)
+            return RetractedItem(
+                cid_text(one.item), one.title, self._readers(one), 0, cid_text(made.record.id), archived=True
+            )
         record, outcome = await self._publisher.write_record(
             "retraction", Retraction(), audience=one.audience, item=one.item, along=remember
         )

@@ -14,6 +14,7 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
+from pknd.library.authoring.archive import is_joint_page
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.items.cuttings import cuttings_of, origin_of
 from pknd.library.items.links import links_in
@@ -108,6 +109,7 @@ def detail_of(
         from_feed=is_feed_entry(db, held),
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=cuttings,
+        joint=is_joint_page(db, view, record.item_id),
         cut_from=origin_of(db, item, view),
         lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,
         tags_by=tags_of(said.taggings, view),

@@ -198,8 +198,8 @@ class Items:
 
         return await self._env.store.read(work)
 
-    async def retract(self, ref: str) -> Retracted:
-        return await self._retracting.one(ref)
+    async def retract(self, ref: str, *, archive: bool = False) -> Retracted:
+        return await self._retracting.one(ref, archive=archive)
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self._retracting.several(request)

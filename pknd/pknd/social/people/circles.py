@@ -168,7 +168,7 @@ class NamedCircles:
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
         """Let the withheld records of former members count, as far as they are here."""
-        view, circle = self._people.view, self._own(ref)
+        view, circle = self._people.view, find_own_circle(self._people.view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
             people, key = _found(db, view, request.people), writing_key(db, view, circle.id)
