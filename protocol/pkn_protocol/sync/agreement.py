@@ -23,9 +23,9 @@ from pkn_protocol.sync.facts import (
 from pkn_protocol.sync.wants import PeerWant, Wanted, changed_by, common, want_changes, whole_want
 
 MOST_INSTANTS = 2
-"""The own one, and that of a peer whose clock is about to pass the hour, or has."""
+"""The local instant, and that of a peer whose clock is on the other side of the hour."""
 MOST_REFUSED = 4096
-"""Records that are held here and that one peer refuses: its limits should be floors, which cost one entry."""
+"""Most held records that one peer may refuse. A peer should use floors, which cost one entry."""
 
 
 def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = None) -> Wanted:
@@ -41,7 +41,7 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
 
 
 class Agreement:
-    """One connection's wants, proofs and refusals, and the `query` that follows: what is compared."""
+    """One connection's wants, proofs and refusals, which define the rows to compare."""
 
     def __init__(self, meeting: Meeting) -> None:
         self._meeting = meeting
@@ -62,11 +62,11 @@ class Agreement:
 
     @property
     def ready(self) -> bool:
-        """Whether both sides have said what they want."""
+        """Whether both sides have sent their wants."""
         return self.number > 0 and self.peer.number > 0 and not self.peer.partial
 
     def tell(self, wanted: Wanted) -> list[Want]:
-        """What is to be said so that the other side knows what is wanted now."""
+        """Return the messages that update the peer on this side's want."""
         if self.number and wanted == self.wanted:
             return []
         before, self.wanted = self.wanted, wanted
@@ -80,22 +80,22 @@ class Agreement:
         return list(whole_want(self.number, wanted, self._pair))
 
     def tell_again(self) -> list[Want]:
-        """All of it, as the other side seems not to know it."""
+        """Return the whole want again, for a peer that seems to have missed it."""
         self.number += 1
         self._queries.clear()
         return list(whole_want(self.number, self.wanted, self._pair))
 
     def hear(self, message: Want) -> bool:
-        """Whether all of what the other side wants is told now. Raises ChannelError."""
+        """Apply a want message, and tell whether the want is complete. Raises ChannelError."""
         self.peer = changed_by(self.peer, message)
         self._queries.clear()
         return not self.peer.partial
 
     def proofs(self, circles: Circles) -> CirclesShown | None:
-        """What shows that the keys that are known here are; None where all was shown before."""
+        """Return proofs of the known circle keys, or None if they were already sent."""
         role = CLIENT if self._meeting.outbound else SERVER
-        # In the order of their bytes, which nobody can foresee. A proof that the other side cannot need would
-        # show that one person began to write to another.
+        # Sort by bytes, so that the order reveals nothing. Omit circles without the peer, since an extra
+        # proof would reveal that the user began writing to another person.
         transcript = self._meeting.transcript
         shared = [circle for circle in circles.values() if circle.may_include(self._meeting.author)]
         found = [membership_proof(circle.key, transcript, role) for circle in shared]
@@ -107,15 +107,15 @@ class Agreement:
         return self.proofs_again()
 
     def proofs_again(self) -> CirclesShown | None:
-        """What was shown last; None: nothing was."""
+        """Return the last proofs sent, if any."""
         return CirclesShown(self._shown[:MOST_PROOFS]) if self._shown else None
 
     def shown(self, proofs: CirclesShown) -> None:
-        """What the other side shows. It is kept: it may prove an epoch whose key comes here only later."""
+        """Keep the peer's proofs, since an epoch's key may arrive later."""
         self._shown_there = frozenset(proofs.proofs)
 
     def verify(self, circles: Circles) -> bool:
-        """Whether what the other side has shown proves a membership that was not proven before."""
+        """Check the peer's proofs, and tell whether its proven circles changed."""
         role, transcript = SERVER if self._meeting.outbound else CLIENT, self._meeting.transcript
         shared = {tag: one for tag, one in circles.items() if one.may_include(self._meeting.author)}
         proven = {
@@ -138,17 +138,16 @@ class Agreement:
         return bool(proven) or self._open != before
 
     def lacks_key(self, circles: Circles) -> bool:
-        """Whether the peer has not proven an epoch of an open circle that it is in."""
+        """Tell whether the peer has not proven an epoch of one of its open circles."""
         return any(
             circle.open and tag not in self.proven and circle.may_include(self._meeting.author)
             for tag, circle in circles.items()
         )
 
     def refuse(self, places: Mapping[Cid, RowName]) -> None:
-        """Leave records that are held here out of what is compared, since one side has refused them.
+        """Exclude held records that either side refused from comparisons.
 
-        Raises:
-            ChannelError: more are refused than allowed.
+        Raises ChannelError above MOST_REFUSED.
         """
         for cid, name in places.items():
             refused = self._refused.setdefault(name, set())
@@ -161,17 +160,15 @@ class Agreement:
             self._queries.clear()
 
     def refuse_here(self, ids: Sequence[Cid]) -> None:
-        """Note records that this side does not take from the peer."""
+        """Note records that this side refused."""
         room = max(0, MOST_REFUSED - len(self._refused_here))
         self._refused_here.update(ids[:room])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
-        """Take note of records that any connection brought to disk; tell whether some had been refused here.
+        """Note records stored from any connection, and tell whether this side had refused some.
 
-        The peer leaves those out of its sums as long as the connection lasts, and so must this side.
-
-        Raises:
-            ChannelError: more are refused than allowed.
+        The peer omits those from its sums until the connection ends, so this side must too. Raises
+        ChannelError above MOST_REFUSED.
         """
         if not self._refused_here:
             return False
@@ -184,7 +181,7 @@ class Agreement:
         return bool(places)
 
     def query(self, at: int) -> RowsQuery:
-        """What is compared at an instant; the same object as long as nothing changes."""
+        """Return the rows to compare at an instant, as the same object until they change."""
         if at not in self._queries:
             scopes: dict[AuthorId, tuple[bytes, ...]] = {}
             for tag, owner in self._owners.items():
@@ -198,25 +195,25 @@ class Agreement:
         return self._queries[at]
 
     def author_of(self, hashed: bytes) -> AuthorId | None:
-        """The author that is wanted here under a hash."""
+        """Return the wanted author with this hash."""
         return self._authors.get(hashed)
 
     def is_common(self, author: AuthorId) -> bool:
-        """Whether both sides want an author."""
+        """Tell whether both sides want an author."""
         return author in self.wanted and self._pair.hash(author) in self.peer.floors
 
     def may_see(self, scope: bytes) -> bool:
         return scope == PUBLIC_SCOPE or scope in self.proven
 
     def may_have(self, record: RecordFacts) -> bool:
-        """Whether the other side wants a record and may see it."""
+        """Tell whether the peer wants a record and may read it."""
         hashed = self._pair.hash(record.author)
         return self.may_see(record.scope) and self.peer.covers(
             hashed, record.time, record.id, standing=record.standing
         )
 
     def wanted_there(self, records: Iterable[RecordFacts]) -> dict[bytes, list[RecordFacts]]:
-        """Those that the other side may have, by the author's hash."""
+        """Group the records that the peer may have by author hash."""
         found: dict[bytes, list[RecordFacts]] = {}
         for record in records:
             if self.may_have(record):

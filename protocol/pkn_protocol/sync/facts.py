@@ -1,4 +1,4 @@
-"""What the machines of synchronisation are told: people, peers, records, rows, what became of a batch."""
+"""Inputs of the sync state machines: people, peers, records, rows and outcomes of batches."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PUBLIC_SCOPE = b""
 
 
 class RowName(NamedTuple):
-    """A period of one author in one scope: the same on all connections."""
+    """A period of one author in one scope, named alike on all connections."""
 
     scope: bytes
     author: AuthorId
@@ -28,7 +28,7 @@ class RowName(NamedTuple):
 
 @value_class
 class RecordFacts:
-    """What has to be known of a record to pass it on. `scope`: empty, or a circle's tag."""
+    """The facts needed to relay a record. `scope` is empty or a circle's tag."""
 
     id: Cid
     author: AuthorId
@@ -40,8 +40,11 @@ class RecordFacts:
 
 @value_class
 class Horizon:
-    """The people around: `distances` of those within the horizon, oneself (0) included; `floors` of authors
-    of whom only the newest is kept; `paused` authors are not wanted for now."""
+    """The user's trust horizon.
+
+    `distances` includes the user at 0. `floors` limit authors to their newest records. `paused` authors are
+    temporarily unwanted.
+    """
 
     me: AuthorId
     distances: Mapping[AuthorId, int]
@@ -50,7 +53,7 @@ class Horizon:
     paused: frozenset[AuthorId] = frozenset()
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
-        """Those of whom records may have been deleted: they left, were blocked, or have another floor."""
+        """Return authors who may have lost records, by leaving the horizon, a block or a new floor."""
         return {
             *(before.distances.keys() - self.distances.keys()),
             *(self.blocked - before.blocked),
@@ -73,17 +76,17 @@ class Circle:
     former: frozenset[AuthorId] = frozenset()
 
     def may_include(self, author: AuthorId) -> bool:
-        """Whether a person can hold the key."""
+        """Tell whether a person can hold the key."""
         return self.members is None or author == self.owner or author in self.members
 
 
 Circles: TypeAlias = Mapping[bytes, Circle]
-"""Those that are shared with members, by tag."""
+"""The circles that are shared with members, by tag."""
 
 
 @value_class
 class Meeting:
-    """An authenticated connection. `outbound`: this side dialled; `transcript` holds the nonces of both."""
+    """An authenticated connection. This side dialled if `outbound`. `transcript` covers both nonces."""
 
     device: DeviceId
     author: AuthorId
@@ -95,10 +98,9 @@ class Meeting:
 
 @value_class
 class RowChange:
-    """How one row changed in the store: all its records that travel, whatever floors and instants say.
+    """A change of a row's sum over all its synced records, ignoring floors and instants.
 
-    `even`: none of its records has expired, or lies ahead, at the instant that a comparison names now, so
-    that the row is compared as it stands.
+    An `even` row has no expired or future record at the current instant, so it is compared as stored.
     """
 
     name: RowName
@@ -109,8 +111,11 @@ class RowChange:
 
 @value_class
 class RowsQuery:
-    """The rows that a connection compares at an instant: of each author from a floor on, public and in scopes
-    of its own, without the records that one side has refused. In `open_scopes` any author may have rows."""
+    """The rows that a connection compares at an instant.
+
+    They cover each author's public and own scopes from the floor on, without refused records. Any author may
+    have rows in `open_scopes`.
+    """
 
     at: int
     authors: Mapping[AuthorId, Floor | None]
@@ -125,8 +130,11 @@ class RowsQuery:
 
 @value_class
 class RowsRead:
-    """The answer to a query. `version`: how many commits that changed rows the snapshot contains, None where
-    that could not be told; `uneven`: authors with a row that is not compared as it stands in the store."""
+    """The answer to a `RowsQuery`.
+
+    `version` counts the snapshot's commits that changed rows, or is None if unknown. `uneven` authors have a
+    row that is not compared as stored.
+    """
 
     table: SumTable
     version: int | None = None
@@ -135,9 +143,14 @@ class RowsRead:
 
 @value_class
 class Stored:
-    """What became of a batch. `added` travel, standing ones first; `known` were held already; `retractions`
-    are blocks of those that forbid something in it; `unknown` are valid blocks by devices that are not known
-    (yet); `fault`: what the sender did wrong, while what was good in the batch is stored all the same."""
+    """The outcome of a batch.
+
+    - `added`: new records that take part in sync, standing ones first.
+    - `known`: records already held.
+    - `retractions`: blocks that retract records of the batch.
+    - `unknown`: valid blocks from unknown devices.
+    - `fault`: the sender's violation. The good records are still stored.
+    """
 
     added: tuple[RecordFacts, ...] = ()
     known: tuple[Cid, ...] = ()
@@ -149,7 +162,7 @@ class Stored:
 
 @value_class
 class Progress:
-    """Of the records that were found to be lacking since all was last in step: `known`, and `come` so far."""
+    """Records found missing (`known`) and received (`come`) since the sides were last in step."""
 
     come: int = 0
     known: int = 0
