@@ -1,9 +1,8 @@
-"""The store's own backups of its database: whole copies in the home's folder `backups`.
+"""Automatic copies of the database in the home's folder `backups`.
 
-One is made when the first items are in, once a day, when the database has doubled, and before the schema
-changes; the latest two are kept. After a retraction the older ones hold what was retracted, and are deleted.
-In any case an old backup goes only when a newer one was read back whole. Files of blocks are not copied; a
-restored database says of a block that is gone that it is not here.
+A copy is made after the first items, daily, when the database doubles, and before a migration. The latest two
+are kept, but a retraction deletes all older ones. An old copy is deleted only after a newer one was verified.
+Block files are not copied, so a restored database reports deleted blocks as missing.
 """
 
 from __future__ import annotations
@@ -30,21 +29,21 @@ KEPT_BACKUPS = 2
 """The latest, and the one before it in case the latest already holds the damage."""
 BACKUP_INTERVAL_MS = 24 * 3_600_000
 _GROWTH = 2
-"""So many times the size of its backup a database gets a new one: after an import, not a day later."""
+"""Growth factor that triggers an early backup, as after an import."""
 _PAGES_AT_ONCE = 2048
 _SPARE_PART = 8
-"""This part of the database's size stays free beside a new backup."""
+"""A new backup must leave this fraction of the database's size free."""
 _SNAPSHOT = "backup-"
 _NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
 
 
 def backups(home: Path) -> list[Path]:
-    """The backups of a home, newest first."""
+    """List a home's backups, newest first."""
     return sorted((home / BACKUPS_NAME).glob("pkn-*.db"), reverse=True)
 
 
 def made_at(backup: Path) -> int:
-    """When a backup was made, by its name; in ms since 1970."""
+    """Return a backup's time from its name, in ms since 1970."""
     return int(datetime.strptime(backup.name, _NAME_FORMAT).replace(tzinfo=UTC).timestamp() * 1000)
 
 
@@ -54,18 +53,17 @@ def newest_backup(home: Path) -> Path | None:
 
 
 def backup_is_due(home: Path, *, now: int, size: int) -> bool:
-    """Whether the last backup is a day old, or much smaller than the database; `now` in ms since 1970, `size`
-    in bytes."""
+    """Tell whether the last backup is a day old at `now` (ms), or far below the database's `size`."""
     newest = newest_backup(home)
     if newest is None:
         return True
     about = newest.stat()
-    # A clock that was put back must not put off the next backup for as long.
+    # A clock that was set back must not delay the next backup.
     return abs(now - about.st_mtime * 1000) >= BACKUP_INTERVAL_MS or size >= _GROWTH * about.st_size
 
 
 def good_backups(home: Path) -> Iterator[Path]:
-    """The backups that can be read whole, newest first; each is read when it is asked for."""
+    """Yield the intact backups, newest first, checking each on demand."""
     for path in backups(home):
         with contextlib.suppress(sqlite3.Error):
             uri = f"file:{quote(bytes(path))}?mode=ro&immutable=1"
@@ -82,15 +80,13 @@ def make_backup(
     replace_all: bool = False,
     go_on: Callable[[], None] = lambda: None,
 ) -> Path:
-    """Copy the database as one snapshot and read the copy; then delete what is beyond KEPT_BACKUPS, or all
-    others with `replace_all`.
+    """Copy a snapshot and verify it. Then keep KEPT_BACKUPS copies, or only this one with `replace_all`.
 
-    Writers are not held up. The copy is synced before it gets its name. `go_on` is called now and then, and
+    Writers continue meanwhile. The copy is synced before it is renamed. `go_on` is called periodically and
     may raise.
 
-    Raises:
-        StoreDamaged: the database cannot be copied whole. DiskFull, BackupFailed, sqlite3.Error, OSError. In
-            any case there is no new backup, and all earlier ones are still there.
+    Raises StoreDamaged, DiskFull, BackupFailed, sqlite3.Error or OSError. A failed copy leaves all earlier
+    backups in place.
     """
     folder = home / BACKUPS_NAME
     folder.mkdir(mode=0o700, exist_ok=True)
@@ -98,7 +94,7 @@ def make_backup(
     database = Path(source.execute("PRAGMA database_list").fetchone()[2])
     size = database.stat().st_size
     if shutil.disk_usage(folder).free < size + size // _SPARE_PART:
-        # A copy that fails at its end would have taken the room of everything else that is written.
+        # A copy that fills the disk would make other writes fail too.
         raise DiskFull(folder)
     target = folder / datetime.fromtimestamp(now / 1000, UTC).strftime(_NAME_FORMAT)
     temporary = target.with_suffix(".new")
@@ -109,15 +105,15 @@ def make_backup(
 
             def copied(*_: int) -> None:
                 go_on()
-                # Else the next sync of a write would wait until all of the copy is on disk.
+                # Otherwise the next write's fsync would wait for the whole copy.
                 sync_path(temporary)
 
             _copy(source, copy, copied)
-            # A copy is one file: no log of its own beside it.
+            # Keep the copy in one file, without a log.
             copy.execute("PRAGMA journal_mode = DELETE").fetchall()
             problem = problem_of(copy)
             if problem is None:
-                # A user may put the copy in the place of the database by hand.
+                # A user may restore the copy by hand.
                 note_rollback(copy, Rollback(COPY, as_of=now))
             sync_path(temporary)
         go_on()
@@ -130,7 +126,7 @@ def make_backup(
         temporary.unlink(missing_ok=True)
         raise
     others = [path for path in backups(home) if path != target]
-    # One from the future is of a clock that was wrong. It would count as the newest for as long.
+    # A backup dated in the future by a wrong clock must not count as the newest.
     others.sort(key=lambda path: path.name > target.name)
     for old in others if replace_all else others[KEPT_BACKUPS - 1 :]:
         old.unlink(missing_ok=True)
@@ -139,7 +135,7 @@ def make_backup(
 
 
 def _copy(source: sqlite3.Connection, copy: sqlite3.Connection, copied: Callable[..., None]) -> None:
-    # In one transaction: else a write by another connection would begin the copy anew.
+    # Without a transaction, each write by another connection would restart the copy.
     ours = not source.in_transaction
     if ours:
         source.execute("BEGIN")
@@ -152,14 +148,14 @@ def _copy(source: sqlite3.Connection, copy: sqlite3.Connection, copied: Callable
 
 
 def remove_unfinished_backups(home: Path) -> None:
-    """For the daemon alone, which may have one of them in progress."""
+    """Delete partial backups. Only the daemon may call this, as it may be writing one."""
     for path in (home / BACKUPS_NAME).glob("pkn-*.new*"):
         path.unlink(missing_ok=True)
     remove_left_snapshots(home)
 
 
 def remove_left_snapshots(home: Path) -> None:
-    """Delete copies of the database that a killed `pkn backup` left: retracted texts would stay in them."""
+    """Delete snapshots left by a killed `pkn backup`, which would keep retracted texts."""
     for folder in home.glob(f"{_SNAPSHOT}*"):
         process = folder.name.removeprefix(_SNAPSHOT).partition("-")[0]
         if not process.isdecimal() or not process_exists(int(process)):
@@ -167,5 +163,5 @@ def remove_left_snapshots(home: Path) -> None:
 
 
 def snapshot_prefix() -> str:
-    """How the name of a folder begins in which this process keeps a copy of the database for a while."""
+    """Return the prefix of this process's temporary snapshot folders."""
     return f"{_SNAPSHOT}{os.getpid()}-"

@@ -1,4 +1,4 @@
-"""One daemon a home: an advisory lock that the system releases when its holder ends, however it ends."""
+"""An advisory lock that allows one daemon per home. The system releases it when the process ends."""
 
 from __future__ import annotations
 
@@ -16,11 +16,7 @@ LOCK_NAME = "lock"
 
 
 class HomeLock:
-    """Held from construction until `release`.
-
-    Raises:
-        HomeInUse: another process holds it.
-    """
+    """A lock held from construction until `release`. Raises HomeInUse if another process holds it."""
 
     def __init__(self, home: Path) -> None:
         self._descriptor = open_descriptor(home / LOCK_NAME, os.O_RDWR | os.O_CREAT)
@@ -37,7 +33,7 @@ class HomeLock:
         write_at(self._descriptor, str(os.getpid()).encode("ascii"), 0)
 
     def release(self) -> None:
-        """Let the home go; once is enough, again is harmless."""
+        """Release the lock. Repeated calls are harmless."""
         if self._descriptor >= 0:
             os.close(self._descriptor)
             self._descriptor = -1

@@ -1,4 +1,4 @@
-"""The database's file below SQLite: erasing unused bytes and looking for damage, some pages at a time."""
+"""Raw access to the database file, for incremental erasure and damage checks."""
 
 from __future__ import annotations
 
@@ -15,14 +15,13 @@ from pknd.base.disk import (
 from pknd.storage.store.engine.pages import Layout, is_tree, kind_in_map, unused_parts
 
 PIECE_BYTES = 4 * 1024 * 1024
-"""Read at once: some 10 ms of work, for which a write may have to wait."""
+"""Bytes per step, about 10 ms of work that may delay a write."""
 
 
 class PageFile:
-    """Open as long as the store is, and closed after its last connection.
+    """A descriptor that must outlive the store's last connection.
 
-    SQLite's locks belong to the process, and the system drops them all when any descriptor of the file is
-    closed.
+    Closing any descriptor of the file drops all SQLite locks of the process.
     """
 
     def __init__(self, path: Path) -> None:
@@ -38,13 +37,10 @@ class PageFile:
         return os.fstat(self._descriptor).st_size
 
     def erase_unused(self, begin: int) -> int:
-        """Overwrite the unused bytes of the pages from byte `begin` on, one piece; where the next begins.
+        """Zero the unused bytes in one piece from offset `begin`, and return the next offset.
 
-        Only while the log is folded in and nobody writes: else a page would change between reading and
-        writing it. The bytes belong to nobody, so that readers may go on, and a power cut does no harm.
-
-        Raises:
-            PageDamaged, OSError.
+        The log must be checkpointed and the writer idle, or a page could change meanwhile. Readers and power
+        cuts do no harm. Raises PageDamaged or OSError.
         """
         end = begin
         for place, page, parts in self._pages(begin):
@@ -55,12 +51,9 @@ class PageFile:
         return end
 
     def check(self, begin: int) -> int:
-        """Look at one piece of pages; where the next begins.
+        """Check one piece, and return the next offset.
 
-        While somebody writes, a page may be read half old and half new, and be called damaged wrongly.
-
-        Raises:
-            PageDamaged, OSError.
+        A concurrent write can make a page look damaged. Raises PageDamaged or OSError.
         """
         end = begin
         for place, page, _ in self._pages(begin):
@@ -68,15 +61,15 @@ class PageFile:
         return end
 
     def after(self, begin: int) -> int:
-        """Where the piece after that from `begin` begins, whatever is in it."""
+        """Return the offset of the next piece, without reading."""
         return begin + PIECE_BYTES
 
     def sync(self) -> None:
-        """Wait until what was erased is gone from the disk too."""
+        """Flush the erased bytes to disk."""
         sync_file(self._descriptor)
 
     def _pages(self, begin: int) -> Iterator[tuple[int, bytes, list[tuple[int, int]]]]:
-        """Place, bytes and unused parts of each page of a piece."""
+        """Yield offset, bytes and unused ranges of each page in a piece."""
         layout = Layout.of(read_at(self._descriptor, 100, 0))
         size = layout.size
         piece = read_at(self._descriptor, PIECE_BYTES, begin)
