@@ -1,6 +1,6 @@
-"""Blocks of payloads: small ones in the database, larger ones as files, those of own files where they lie.
+"""Payload blocks, stored in the database if small, else as files or within the user's own files.
 
-Whatever is read is compared with its CID: what the disk has spoiled, or somebody has edited, is never served.
+Every read is checked against its CID, so damaged or edited data is never served.
 """
 
 from __future__ import annotations
@@ -35,14 +35,16 @@ from pknd.storage.store.records.lookup import VISIBLE
 from pknd.storage.store.rows import insert_rows, select_found
 
 IN_ROW_BYTES = 64 * 1024
-"""Up to here SQLite reads blobs faster than the file system opens files."""
+"""Up to this size SQLite reads a blob faster than the system opens a file."""
 _ROW, _FILE, _OWN_FILE = 0, 1, 2
 
 
 @value_class
 class OwnFile:
-    """An own file that stays where it is; its chunks are made from it again when they are asked for.
-    `pieces` make up the content where that is not the whole file."""
+    """A user's file that stays in place, and is chunked again on demand.
+
+    `pieces` define the content if it is not the whole file.
+    """
 
     path: Path
     size: int
@@ -53,15 +55,14 @@ class OwnFile:
 
 
 def put_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid, block: bytes, *, record: int) -> None:
-    """Keep a verified block for a record, in place of what the disk has spoiled; see `put_blocks`."""
+    """Store one verified block. See `put_blocks`."""
     put_blocks(db, files, [(cid, block, record)])
 
 
 def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, bytes, int]]) -> None:
-    """Keep verified blocks for records (CID, block, the record's row); a file is on disk before the row that
-    says so. What is there already and is not as it should be is replaced.
+    """Store verified blocks, given as (CID, block, record row), replacing damaged copies.
 
-    A file is written here unless somebody has written it before (`BlockFiles.write`, in another thread).
+    A file is on disk before its row. It is written here unless another thread has called `BlockFiles.write`.
     """
     forget_places_in_lost_originals(db, [cid for cid, _, _ in blocks])
     small = [one for one in blocks if len(one[1]) <= IN_ROW_BYTES]
@@ -91,8 +92,10 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
 def put_files(
     db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, int]], *, record: int
 ) -> list[Cid]:
-    """Keep blocks, as (cid, bytes), whose files have been written (`BlockFiles.adopt`); those that are kept.
-    A file without a row may have been taken for a stray one and deleted meanwhile."""
+    """Register (CID, size) of files from `BlockFiles.adopt`, and return those kept.
+
+    The others were deleted as strays meanwhile.
+    """
     kept = []
     forget_places_in_lost_originals(db, [cid for cid, _ in blocks if files.exists(cid)])
     for cid, size in blocks:
@@ -107,14 +110,14 @@ def put_files(
 
 
 def use_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
-    """Those of some blocks that are held for whatever item; the record needs them from now on."""
+    """Attach the blocks that are already held to a record, and return them."""
     held = {cid for cid in cids if has_block(db, cid)}
     db.executemany("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(c, record) for c in held])
     return held
 
 
 def share_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
-    """Let a record need the blocks of another version, whose content it has."""
+    """Attach another version's blocks to a record with the same content."""
     db.execute(
         "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use"
         " WHERE record = (SELECT rowid FROM record WHERE id = ?)",
@@ -123,14 +126,14 @@ def share_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
 
 
 class HeldBlock(NamedTuple):
-    """A block that is held: its bytes, and whether for the record in question among others."""
+    """A held block's size, and whether the given record uses it."""
 
     size: int
     is_used: bool
 
 
 def held_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> dict[Cid, HeldBlock]:
-    """Those of some blocks that are held for whatever record."""
+    """Look up which blocks are held, for any record."""
     held = {}
     for cid in cids:
         row = db.execute(
@@ -144,13 +147,13 @@ def held_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> 
 
 
 def count_used(db: sqlite3.Connection, record: int) -> int:
-    """How many blocks are held for a record."""
+    """Count a record's held blocks."""
     row = db.execute("SELECT count(*) FROM block_use WHERE record = ?", (record,)).fetchone()
     return int(row[0])
 
 
 def blocks_used(db: sqlite3.Connection, record: int) -> list[Cid]:
-    """The blocks held for a record, those of own files left out."""
+    """List a record's held blocks, except those in own files."""
     found = db.execute(
         "SELECT cid FROM block WHERE place <> ? AND cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (_OWN_FILE, record),
@@ -159,7 +162,7 @@ def blocks_used(db: sqlite3.Connection, record: int) -> list[Cid]:
 
 
 def bytes_used(db: sqlite3.Connection, record: int) -> int:
-    """The bytes of the blocks held for a record; those in own files count while these are as they were."""
+    """Sum the sizes of a record's held blocks, except those in changed or missing own files."""
     row = db.execute(
         "SELECT coalesce(sum(size), 0) FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (record,),
@@ -168,8 +171,7 @@ def bytes_used(db: sqlite3.Connection, record: int) -> int:
 
 
 def put_own_file(db: sqlite3.Connection, own: OwnFile, *, record: int) -> None:
-    """Reference an own file's chunks in place; chunks that an earlier state of a file had are read from this
-    one from now on."""
+    """Reference an own file's chunks in place, replacing references to earlier files with them."""
     cursor = db.execute(
         "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)",
         (os.fsencode(own.path), own.size, own.mtime_ns, own.key, packed(own.pieces)),
@@ -197,12 +199,12 @@ def put_own_file(db: sqlite3.Connection, own: OwnFile, *, record: int) -> None:
 
 
 def set_complete(db: sqlite3.Connection, record: int) -> None:
-    """All blocks of a record's payload are here."""
+    """Mark a record's payload as fully held."""
     db.execute("UPDATE payload SET complete = 1 WHERE record = ?", (record,))
 
 
 def is_complete(db: sqlite3.Connection, record: int) -> bool:
-    """Whether a record's whole payload can be read here; an own file counts while it is as it was."""
+    """Tell whether a record's whole payload is readable. An own file must be unchanged."""
     row = db.execute("SELECT complete FROM payload WHERE record = ?", (record,)).fetchone()
     return row is not None and bool(row[0]) and lost_original(db, record) is None
 
@@ -212,22 +214,21 @@ def has_block(db: sqlite3.Connection, cid: Cid) -> bool:
 
 
 def block_size(db: sqlite3.Connection, cid: Cid) -> int | None:
-    """The bytes of a block; None where it is not held."""
+    """Return a block's size, or None if it is not held."""
     row = db.execute("SELECT size FROM block WHERE cid = ?", (cid,)).fetchone()
     return None if row is None else int(row[0])
 
 
 def is_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
-    """Whether a block is read from an own file."""
+    """Tell whether a block is in an own file."""
     row = db.execute("SELECT place FROM block WHERE cid = ?", (cid,)).fetchone()
     return row is not None and row[0] == _OWN_FILE
 
 
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
-    """A block's bytes; None where it is not held, or its file was lost or spoiled.
+    """Read a block, or return None if it is missing or damaged.
 
-    Raises:
-        OriginalChanged: it is part of an own file that was changed or is gone.
+    Raises OriginalChanged if its own file changed or is gone.
     """
     row = db.execute("SELECT place, data, own_file, position FROM block WHERE cid = ?", (cid,)).fetchone()
     if row is None:
@@ -256,14 +257,10 @@ def read_own_file(
     *,
     pieces: Sequence[Piece] = (),
 ) -> bytes:
-    """Read a block that is part `position` of the content of an own file.
-
-    Raises:
-        OriginalChanged: the file, or that part of it, is not what it was.
-    """
+    """Read chunk `position` of an own file's content. Raises OriginalChanged if the file differs."""
     step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     try:
-        # Without blocking: a pipe may lie there now.
+        # Do not block, since the path may now be a pipe.
         descriptor = open_descriptor(path)
         try:
             about = os.fstat(descriptor)
@@ -281,7 +278,7 @@ def read_own_file(
 
 
 def scopes_using(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
-    """The scopes of the records that need a block; who may see one of them may have it."""
+    """Return the scopes that use a block. A reader of any of them may have it."""
     found = db.execute(
         "SELECT DISTINCT record.scope FROM block_use JOIN record ON record.rowid = block_use.record"
         " WHERE block_use.cid = ?",
@@ -291,7 +288,7 @@ def scopes_using(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
 
 
 def uses_in_rows(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
-    """Find those of some blocks that lie in the database: CID, bytes, and each of `scopes_using`."""
+    """List (CID, size, scope) for each use of the given blocks that are in the database."""
     return select_found(
         db,
         "SELECT DISTINCT block.cid, size, scope FROM found CROSS JOIN block ON block.cid = column1"
@@ -327,11 +324,13 @@ def missing_payloads(
     limit: int,
     without: Collection[Cid] = (),
 ) -> list[tuple[int, Cid]]:
-    """(row, id) of visible items by the given authors whose content of at most `most_bytes` (plaintext) is
-    not here, newest first; those of `without` do not count."""
+    """List (row, id) of the authors' visible items with missing content, newest first.
+
+    Skip ids in `without`, and plaintexts above `most_bytes`.
+    """
     found = db.execute(
         "SELECT record.rowid, record.author, record.id"  # noqa: S608
-        # CROSS sets the order: mostly few contents are missing, of many records.
+        # CROSS fixes the join order, since few of the many records miss their content.
         " FROM payload CROSS JOIN record ON record.rowid = payload.record"
         f" WHERE NOT payload.complete AND payload.size <= ? AND {VISIBLE} ORDER BY record.time DESC",
         (most_bytes,),

@@ -1,4 +1,4 @@
-"""Blocks as files: named by their CID, written whole or not at all."""
+"""Block files, named by CID and written atomically."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ from pknd.storage.store.contents.partials import PartialFile, Partials
 _UNFINISHED = "unfinished"
 _PARTIAL = "partial"
 _SYNCS_AT_ONCE = 4
-"""A disk with a queue takes four files at once three times as fast as one after the other (measured)."""
+"""Four parallel syncs measured three times as fast as serial ones."""
 
 _WARM_FILES = 64
-"""Blocks that came last and stay in the system's cache: 64 MiB, some seconds of the fastest transfer."""
+"""Newest blocks left in the page cache. These 64 MiB are some seconds of transfer."""
 
 
 _UNREADABLE = {errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.EIO)}
-"""What systems say of a bad sector, and of what their file system knows to be damaged."""
+"""Error numbers for bad sectors and file system damage."""
 
 
 class BlockFiles:
-    """The folder of block files. Two letters of the name's end make a subfolder: CIDs begin alike."""
+    """The folder of block files, sharded by the last two letters since CIDs share a prefix."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -44,12 +44,11 @@ class BlockFiles:
         self._syncing: ThreadPoolExecutor | None = None
         self._warm: deque[Cid] = deque()
         self.spoiled: set[Cid] = set()
-        """Blocks that were read in this run, here or in the database, and found lost or spoiled, until good
-        ones take their place."""
+        """Blocks found lost or damaged in this run, in files or the database, until they are replaced."""
 
     @property
     def are_there(self) -> bool:
-        """Whether the folder is: it may lie on a volume that is not."""
+        """Whether the folder exists. Its volume may be unmounted."""
         return self._folder.is_dir()
 
     def path(self, cid: Cid) -> Path:
@@ -60,14 +59,10 @@ class BlockFiles:
         return self.path(cid).exists()
 
     def write(self, cid: Cid, block: bytes) -> None:
-        """Put a verified block on disk, also in place of a spoiled one; when this returns it survives a power
-        cut.
+        """Write a verified block durably, replacing a damaged one.
 
-        Any thread may call this before the write that refers to the block (`put_block`), so that the
-        writer's thread does not wait for the disk.
-
-        Raises:
-            OSError: ENOSPC among others; nothing was left behind.
+        Any thread may call this before `put_block`, to spare the writer's thread the wait. Raises OSError, as
+        on a full disk, and leaves nothing behind.
         """
         path = self.path(cid)
         if path.exists() and self.read(cid) == block:
@@ -82,16 +77,14 @@ class BlockFiles:
         self.spoiled.discard(cid)
 
     def sync(self, block: PartialFile) -> Future[None]:
-        """Begin to bring a block that came in full to the disk; raises OSError in the end."""
+        """Start syncing a complete block. The future may raise OSError."""
         return self._threads.submit(block.sync)
 
     def adopt(self, blocks: Sequence[tuple[Cid, PartialFile]]) -> None:
-        """Give blocks that came in full, are verified, and on disk (`sync`) their names; when this returns
-        they survive a power cut. Many at once cost little more than one: the file system commits them
-        together. One that was deleted meanwhile (`Partials.remove_all`) is passed over, and does not exist.
+        """Durably rename verified and synced blocks into place.
 
-        Raises:
-            OSError: ENOSPC among others.
+        A batch costs little more than one, since the file system commits it together. Files that
+        `Partials.remove_all` deleted are skipped. Raises OSError, as on a full disk.
         """
         folders = {self.path(cid).parent for cid, _ in blocks}
         new = [folder for folder in folders if not folder.exists()]
@@ -111,8 +104,7 @@ class BlockFiles:
             return self._syncing
 
     def _forget(self, came: Iterable[Cid]) -> None:
-        """A film that comes by should not push everybody else's files out of memory; but what came last is
-        likely to be read at once."""
+        """Drop all but the newest blocks from the page cache, so that a large download cannot flush it."""
         with self._lock:
             self._warm.extend(came)
             old = [self._warm.popleft() for _ in range(len(self._warm) - _WARM_FILES)]
@@ -125,7 +117,7 @@ class BlockFiles:
                     os.close(descriptor)
 
     def read(self, cid: Cid) -> bytes | None:
-        """A file's bytes; None where it is lost, or the disk cannot read it."""
+        """Read a block's file, or return None if it is missing or unreadable."""
         try:
             return self.path(cid).read_bytes()
         except FileNotFoundError:
@@ -139,7 +131,7 @@ class BlockFiles:
         self.remove_all((cid,))
 
     def remove_all(self, cids: Iterable[Cid]) -> None:
-        """Delete the files of blocks, durably; those that do not exist are passed over."""
+        """Delete block files durably, skipping missing ones."""
         folders = set()
         for cid in cids:
             path = self.path(cid)
@@ -150,18 +142,18 @@ class BlockFiles:
             sync_path(folder)
 
     def held(self) -> Iterator[Cid]:
-        """The blocks that have a file; names that are no CIDs are passed over."""
+        """Yield the blocks that have a file, skipping other names."""
         for path in self._folder.glob("??/*"):
             with contextlib.suppress(BadId):
                 yield parse_cid(path.name)
 
     def close(self) -> None:
-        """End the threads; nothing is written any more."""
+        """Stop the sync threads."""
         if self._syncing is not None:
             self._syncing.shutdown()
 
     def remove_unfinished(self) -> None:
-        """Delete what a run that was cut short left; before anything is written."""
+        """Delete leftovers of an interrupted run. Call this before any write."""
         for path in (self._folder / _UNFINISHED).glob("*"):
             if path.is_dir() and not path.is_symlink():
                 shutil.rmtree(path, ignore_errors=True)
@@ -169,7 +161,7 @@ class BlockFiles:
                 path.unlink(missing_ok=True)
 
     def new_folder(self, name: str) -> Path:
-        """Make a folder for what is in progress, on the volume of the blocks. The next start deletes it."""
+        """Make a temporary folder on the blocks' volume. The next start deletes it."""
         folder = self._folder / _UNFINISHED / name
         folder.mkdir(mode=0o700, parents=True)
         return folder

@@ -1,7 +1,7 @@
-"""Own files that are shared without some of their parts: the pieces that make up the content.
+"""Pieces that define the content of a file that is shared without some parts.
 
-A piece is a part of the file (its first byte, and the end), other bytes, or so many zeros. Without any the
-content is the whole file.
+A piece is a (begin, end) range of the file, literal bytes, or a count of zeros. No pieces means the whole
+file.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def length_of(pieces: Sequence[Piece], size: int) -> int:
 
 
 def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: int) -> bytes:
-    """Read a part of the content; less at its end, and where the file is shorter by now."""
+    """Read a range of the content. The result is short at its end, or if the file shrank."""
     if not pieces:
         return read_at(descriptor, count, begin)
     found = []

@@ -1,6 +1,6 @@
-"""Blocks that are being fetched, as files that grow: what broke off goes on where it stopped, by any run.
+"""Partly fetched blocks, kept as files so that a transfer resumes even after a restart.
 
-They are verified with the whole block, never by themselves.
+Only a complete block can be verified.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from pknd.base.disk import (
 _MOST_FILES = 64
 """Each is at most a block of 1 MiB; the oldest go first."""
 _WORTH_BYTES = 64 * 1024
-"""Less is sooner fetched again than kept."""
+"""Smaller parts are cheaper to fetch again."""
 _READ_BYTES = 256 * 1024
 _NONE = -1
 
 
 class Partials:
-    """A folder of beginnings. Methods block, and may be called by any thread."""
+    """A folder of partial blocks. Methods block and are thread-safe."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -35,7 +35,7 @@ class Partials:
         self._open: set[Path] = set()
 
     def open(self, cid: Cid, *, most_bytes: int) -> PartialFile:
-        """The beginning of a block, to be gone on with; it is looked at when it `begin`s."""
+        """Reserve a block's partial file. `begin` reads it."""
         name = cid_text(cid)
         with self._lock:
             number, path = 0, self._folder / name
@@ -46,14 +46,16 @@ class Partials:
         return PartialFile(path, most_bytes, self._closed)
 
     def trim(self) -> None:
-        """Delete the oldest beyond a number; before fetches, or after."""
+        """Delete the oldest idle files beyond the limit."""
         with contextlib.suppress(OSError):
             for path in self._idle()[:-_MOST_FILES]:
                 path.unlink(missing_ok=True)
 
     def remove_all(self) -> None:
-        """Delete every beginning: something that was retracted may be among them. Who is writing one finds
-        it gone in the end, and fetches that block again."""
+        """Delete all partial blocks, since some may be retracted.
+
+        Transfers in progress fetch theirs again.
+        """
         for path in self._folder.glob("*"):
             path.unlink(missing_ok=True)
 
@@ -68,9 +70,9 @@ class Partials:
 
 
 class PartialFile:
-    """One block on its way to the disk (a `Receiving`); `close` it in the end.
+    """A block being received (a `Receiving`), which the caller must `close`.
 
-    `length` are the bytes that are there, `had` those of an earlier transfer.
+    `length` counts all its bytes, and `had` those from an earlier transfer.
     """
 
     def __init__(self, path: Path, most_bytes: int, closed: Callable[[Path], None]) -> None:
@@ -85,11 +87,7 @@ class PartialFile:
         self._is_closed = False
 
     def begin(self) -> None:
-        """Open the file and read what is there; nothing where that is longer than the block can be.
-
-        Raises:
-            OSError.
-        """
+        """Open and hash the file, clearing it if it exceeds the block's size. Raises OSError."""
         try:
             self._descriptor = self._opened()
         except FileNotFoundError:
@@ -107,14 +105,14 @@ class PartialFile:
         return open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
 
     def take(self, piece: memoryview) -> None:
-        """Append; raises OSError, and what was written until then stays."""
+        """Append bytes. On OSError the earlier ones stay."""
         self._digest.update(piece)
         done = 0
         try:
             while done < len(piece):
                 done += os.write(self._descriptor, piece[done:])
         except OSError:
-            # The digest is ahead of the file now: nobody goes on with this object.
+            # The digest is now ahead of the file, so this object must not be reused.
             os.ftruncate(self._descriptor, self.length)
             raise
         self.length += done
@@ -129,17 +127,17 @@ class PartialFile:
         return self._digest.digest() == cid_digest(cid)
 
     def end(self) -> None:
-        """Nothing more comes."""
+        """Accept the end of the data."""
 
     def sync(self) -> None:
-        """Until the bytes are on disk."""
+        """Flush the bytes to disk."""
         sync_file(self._descriptor)
 
     def close(self, *, keep: bool = True) -> None:
-        """Let go, once or more often, of any thread; the beginning stays where it is worth it."""
+        """Close the file, keeping it if it is large enough. This is idempotent and thread-safe."""
         with self._closing:
             if self._is_closed:
-                # By now somebody else may have opened a file of that name.
+                # Another transfer may be using this name by now.
                 return
             self._is_closed = True
             descriptor, self._descriptor = self._descriptor, _NONE
