@@ -1,7 +1,7 @@
-"""Many records at once: what `ingest` does to each, in a fraction of the statements.
+"""Batched `ingest`, with a fraction of the statements.
 
-Nearly all records are first versions of items that nothing here refers to yet. What is true of those together
-is asked together, and their rows are inserted together; every other record takes the way of `ingest`.
+Nearly all records are first versions that nothing refers to yet. Those are checked and inserted together. All
+others go through `ingest`.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ _RECORD_WIDTH = 17
 
 @value_class
 class Arrival:
-    """A verified record; of a sealed one `inner` is what was in it.
+    """A verified record, with the `inner` record if it is sealed.
 
-    `text` has all stems of the item's text, where they are at hand; `complete`: the blocks of its payload are
-    stored in the same transaction.
+    `text` has all stems of the item's text, if available. `complete` means that the same transaction stores
+    its blocks.
     """
 
     record: Record
@@ -59,7 +59,7 @@ def ingest_many(
     now: int,
     near: Collection[AuthorId] = (),
 ) -> list[Outcome]:
-    """Take verified records in, in their order; see `ingest`, whose outcomes these are."""
+    """Ingest verified records in order, with the same outcomes as `ingest`."""
     outcomes: list[Outcome] = []
     for new_items, group in groupby(arrivals, key=_is_new_item):
         run = list(group)
@@ -90,10 +90,7 @@ def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[Au
 
 @value_class
 class _Placed:
-    """An arrival with the rows that it gets: of what travels (`record`), and of what people cite.
-
-    What several tables ask of it is found out once.
-    """
+    """An arrival with its `outer` and `cited` rowids, and values that several tables need."""
 
     arrival: Arrival
     record: Record
@@ -105,7 +102,7 @@ class _Placed:
 
 
 class _Run:
-    """First versions of items, one after the other."""
+    """Consecutive first versions of items."""
 
     def __init__(
         self, db: sqlite3.Connection, run: Sequence[Arrival], now: int, near: Collection[AuthorId]
@@ -117,7 +114,7 @@ class _Run:
         self._facts = Facts(db)
         self._former = {author for author, _ in former_members(db)}
         self._next = db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0]
-        # What is here already, is referred to or was retracted, or came before in this run.
+        # Ids that are held, referenced, retracted, or earlier in this run.
         self._met = self._already_met()
 
     def outcomes(self) -> list[Outcome]:
@@ -256,7 +253,7 @@ class _Run:
             if payload is None:
                 continue
             if payload.cid in shared:
-                # Content that is here under another record, or came with one before.
+                # Another record, stored or earlier in this batch, has this content.
                 _flush_payloads(db, rows)
                 add_payload(db, one.cited, payload.cid, payload.size)
                 if one.arrival.complete:

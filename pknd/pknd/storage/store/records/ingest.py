@@ -1,8 +1,8 @@
-"""The one entrance of records into the store, for what was written here and for what peers sent.
+"""The single entry point for storing local and received records.
 
-The caller has verified the signature; here it is decided whether the record belongs into this store, and
-everything that follows from it (sums, versions, links, index) is written in the same transaction. Many at
-once go through `ingest_many` (`store.records.batch`), with the same result and a fraction of the statements.
+The caller has verified the signature. This module admits or refuses the record, and updates sums, versions,
+links and index in the same transaction. `batch.ingest_many` does the same for many records with fewer
+statements.
 """
 
 from __future__ import annotations
@@ -58,14 +58,13 @@ def ingest(
     near: Collection[AuthorId] = (),
     text: Sketch | None = None,
 ) -> Outcome:
-    """Take a verified record in; `now` in ms since 1970.
+    """Store a verified record. `now` is in ms since 1970.
 
-    `inner` is the opened record of a sealed one; a sealed record that came before its key is given again,
-    with `inner`, when the key is here. `near` are authors within the reader's trust beside those that
-    `set_near` has stored. `text` has all stems of the item's text, where they are at hand.
+    `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
+    adds to the authors from `set_near`. `text` has all stems of the item's text, if available.
     """
     if not record.understood:
-        # What has to be understood may be a condition on opening it.
+        # An unknown critical field may restrict opening it.
         inner = None
     known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
     if known is not None and (inner is None or known[1] is not None):
@@ -77,7 +76,7 @@ def ingest(
     refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
     if refusal is not None:
         if known is not None and refusal.status is Status.RETRACTED:
-            # What had been sealed from us turns out to be taken back: others have deleted it long since.
+            # The newly opened record was retracted, so delete it as other peers have.
             remove_records(db, [known[0]])
             erasure_needed(db)
         return refusal
@@ -125,7 +124,7 @@ def _take_inner(
 
 @value_class
 class _Place:
-    """Where a record was inserted; `head`: as its item's only version, which needs no comparison."""
+    """An inserted record's row. `head` marks an item's only version."""
 
     rowid: int
     scope: bytes
@@ -140,9 +139,9 @@ def scope_of(record: Record) -> bytes:
 def _insert(
     db: sqlite3.Connection, record: Record, scope: bytes, now: int, *, wire: bool
 ) -> tuple[int, bool]:
-    """The row, and whether it is shown as its item's only version."""
+    """Insert a row. Return it, and whether it is its item's only version."""
     item = record.item_id if record.is_item else record.item
-    # What `refresh_item` would find, without its questions: most items are new.
+    # Most items are new, so skip the queries of `refresh_item`.
     head = record.is_item and record.understood and not _is_known(db, record.item_id)
     cursor = db.execute(
         "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"
@@ -189,8 +188,8 @@ def _apply(
 ) -> Outcome:
     body, rowid = record.body, place.rowid
     if not record.understood and not isinstance(body, Item):
-        # What it must be understood for may limit what it does: it does nothing. An item is not shown, and
-        # its links and tags lead nowhere, but its payload is asked for when the program is renewed.
+        # An unknown critical field may limit a record's effect, so it gets none. Such an item stays hidden,
+        # but its payload is fetched after an upgrade.
         return Outcome(Status.ADDED, rowid)
     if isinstance(body, Device):
         db.execute(
@@ -220,14 +219,14 @@ def _apply(
 
 
 def _take_relayed(db: sqlite3.Connection, record: Record, place: _Place, near: Collection[AuthorId]) -> None:
-    """Take in the remark that a record passes on, if its author wrote the item."""
+    """Store a relayed remark, if the item's owner relayed it."""
     relayed = opened(record.block) if owner_of(db, record.item_id) == record.author else None
     if relayed is not None and not is_void(db, relayed.remark) and retracted(db, relayed.remark) is None:
         _take_inner(db, relayed.remark, place, near)
 
 
 def take_waiting(db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()) -> None:
-    """Take in what the author of an item passed on before the item was here, or was known how to read."""
+    """Store relayed remarks that arrived before their item was held or readable."""
     waiting = db.execute(
         "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL AND understood",
         (item, RELAYED),
@@ -263,9 +262,8 @@ def _add_item(
 
 
 def add_payload(db: sqlite3.Connection, rowid: int, cid: Cid, size: int) -> None:
-    """Note what content a record has; it is complete if it is here under another record."""
-    # The same content under another record is complete there only if it is of the same size: a liar's
-    # figure must not make a broken payload whole.
+    """Note a record's payload, which is complete if another record has it."""
+    # The size must match too, or a false size could make a broken payload complete.
     twin = db.execute(
         "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",
         (cid, size),
@@ -275,7 +273,7 @@ def add_payload(db: sqlite3.Connection, rowid: int, cid: Cid, size: int) -> None
         (rowid, cid, size, 0 if twin is None else twin[1]),
     )
     if twin is not None:
-        # A new version with the content of the one before: whoever may see it may have the blocks.
+        # Share the blocks, so that readers of the new version may fetch them.
         db.execute(
             "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use WHERE record = ?",
             (rowid, twin[0]),

@@ -10,12 +10,12 @@ from pkn_protocol.records.model import Record
 
 
 def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceId]]:
-    """Each with its author: anybody can retract any key, and that says nothing about another's device."""
+    """Return (author, device) pairs. An author can retract any key, but that counts only for their own."""
     return frozenset(db.execute("SELECT DISTINCT author, device FROM device_retraction"))
 
 
 def removed_at(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> int | None:
-    """The time of a device's last removal, in ms since 1970."""
+    """Return a device's last removal time, in ms since 1970."""
     found: int | None = db.execute(
         "SELECT max(time) FROM device_retraction WHERE author = ? AND device = ?", (author, device)
     ).fetchone()[0]
@@ -23,7 +23,7 @@ def removed_at(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> in
 
 
 def is_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
-    """Whether all parts of a removal are held."""
+    """Tell whether a removal has all its parts."""
     row = db.execute(
         "SELECT 1 FROM device_retraction WHERE author = ? AND device = ?"
         " GROUP BY time, parts HAVING count(*) >= parts LIMIT 1",
@@ -44,7 +44,7 @@ def is_listed(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = No
 
 
 def is_void(db: sqlite3.Connection, record: Record) -> bool:
-    """Whether the removal of its device has made a record invalid."""
+    """Tell whether its device's removal invalidates a record."""
     return is_complete(db, record.author, record.by) and not is_listed(db, record)
 
 
@@ -58,7 +58,7 @@ def remaining_ids(db: sqlite3.Connection, author: AuthorId, device: DeviceId) ->
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
-    """The smallest retraction of each device that these people have removed."""
+    """Return the smallest retraction of each device that these people removed."""
     rows = db.execute(
         "SELECT said.author, block, min(length(block)) FROM device_retraction AS said"
         " JOIN record ON record.rowid = said.record GROUP BY said.author, device"

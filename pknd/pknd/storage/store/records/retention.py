@@ -1,4 +1,4 @@
-"""Making room: what is held for others, and what of it goes first (SPEC, On disk, Room)."""
+"""Accounting and eviction of data held for others (SPEC, On disk, Room)."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from pknd.storage.store.records.sums import held_of
 
 _PAGES_AT_ONCE = 4096
 BEYOND_HORIZON = 4
-"""The distance that strangers count as: farther than anybody within the horizon."""
+"""The distance assigned to strangers."""
 
 
 @value_class
 class Usage:
-    """Bytes on disk: of one's own records and blocks, and of all the rest with all indexes."""
+    """Bytes on disk for the user's records and blocks, and for the rest including indexes."""
 
     own: int
     others: int
@@ -28,7 +28,7 @@ class Usage:
 
 @value_class
 class Stranger:
-    """An author beyond the horizon: when a record or a device of theirs was last here (ms), bytes held."""
+    """An author beyond the horizon, with their last record or contact (ms) and bytes held."""
 
     author: AuthorId
     seen: int
@@ -38,7 +38,7 @@ class Stranger:
 
 
 def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
-    """What is used now; own files that are referenced in place do not count."""
+    """Measure disk usage, excluding files that are referenced in place."""
     own = bytes_of(db, me)
     return Usage(own, max(0, total_bytes(db) - own))
 
@@ -58,10 +58,10 @@ def database_bytes(db: sqlite3.Connection) -> int:
 
 
 def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
-    """The bytes of an author's records and of the blocks held for them."""
+    """Sum the sizes of an author's records and held blocks."""
     records = db.execute("SELECT coalesce(sum(length(block)), 0) FROM record WHERE author = ?", (author,))
     blocks = db.execute(
-        # All less the others': so SQLite reads each table and index in its own order, and sorts nothing.
+        # Subtracting the others' blocks lets SQLite scan in index order, without sorting.
         "SELECT (SELECT total(size) FROM block WHERE place <> 2) - total(size) FROM block"
         " WHERE place <> 2 AND rowid IN (SELECT rowid FROM block WHERE NOT EXISTS (SELECT 1 FROM block_use"
         "  WHERE cid = block.cid AND +record IN (SELECT rowid FROM record WHERE author = ?)))",
@@ -73,9 +73,9 @@ def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
 def strangers(
     db: sqlite3.Connection, known: Collection[AuthorId], marks: Mapping[AuthorId, int]
 ) -> list[Stranger]:
-    """Everybody who is not `known` and has records or bytes of `marks` here, in the order in which they go.
+    """List authors with records or `marks` who are not `known`, in eviction order.
 
-    A remark that somebody passes on counts for that person, not for its author.
+    A relayed remark counts for its relayer, not its author.
     """
     rows = db.execute(
         "SELECT author, max(received), sum(length(block)),"
@@ -125,7 +125,7 @@ def drop_payloads(
 
 
 def halve_records(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Keep the newer half of an author's records, by bytes; how many went."""
+    """Delete the older half of an author's records by bytes, and count them."""
     return cut_records(db, author, Quota(held_of(db, author).bytes // 2))
 
 
@@ -144,8 +144,7 @@ def cut_records(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
 def lift_floors(
     db: sqlite3.Connection, quota: Callable[[AuthorId], Quota | None], *, without: Collection[AuthorId] = ()
 ) -> bool:
-    """Take away the floors of authors who may have more than twice what is held of them: their quota has
-    grown, as a stranger's who is trusted now. Whether there was one."""
+    """Remove the floors of authors below half their quota, as after new trust. Tell whether any was."""
     lifted = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():
         if author in without:
@@ -165,5 +164,5 @@ def lift_floors(
 
 
 def give_pages_back(db: sqlite3.Connection, most: int = _PAGES_AT_ONCE) -> None:
-    """Shorten the database file by at most so many free pages."""
+    """Shrink the database file by up to `most` free pages."""
     db.execute(f"PRAGMA incremental_vacuum({int(most)})").fetchall()

@@ -1,4 +1,4 @@
-"""Effect of a device retraction: unlisted records are deleted, and what they did is undone."""
+"""Deletion of a removed device's unlisted records, and reversal of their effects."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _OWN_KEY = "own-key:"
 
 
 def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
-    """Note a stored retraction of a device. The last part of the first removal deletes."""
+    """Note a device's retraction. The last part of its first removal deletes the void records."""
     part, was_complete = removal_part(record), is_complete(db, record.author, device)
     db.execute(
         "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
@@ -33,7 +33,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
     if was_complete or not is_complete(db, record.author, device):
         return Removal()
     if get_setting(db, _OWN_KEY + device.hex()) is not None:
-        # A backup of the removed machine, or that machine found again: it may have the only copies.
+        # This is the removed machine or its backup, which may have the only copies.
         return Removal()
     return delete_void(db, record.author, device)
 
