@@ -30,14 +30,14 @@ from pknd.storage.store.migrations.m25_circle_work import circle_work
 from pknd.storage.store.rows import parts, select_in
 
 SCHEMA_VERSION = 25
-"""Raised with each migration: an older program refuses a home that a newer one has written."""
+"""Raised with each migration, so that an older pkn refuses a newer home."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
 
 _FIRST = (
-    # Every record held: what travels (wire = 1), and the inner records of sealed ones (wire = 0). A sealed
-    # record that could be opened has its inner one's row in `inner`. head: no other version takes its place;
-    # shown: it is understood and may stand under its item's name (SPEC, On disk, Invariants).
+    # All held records, as synced (wire = 1) or opened from sealed ones (wire = 0). inner: the row of an
+    # opened sealed record's content. head: no version replaces it. shown: it is understood and counts for its
+    # item (SPEC, On disk, Invariants).
     """CREATE TABLE record (
         rowid INTEGER PRIMARY KEY,
         id BLOB NOT NULL UNIQUE,
@@ -65,7 +65,7 @@ _FIRST = (
     "CREATE INDEX record_inner ON record(inner) WHERE inner IS NOT NULL",
     "CREATE INDEX record_unopened ON record(scope) WHERE kind = 'sealed' AND inner IS NULL",
     "CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL",
-    # What a version replaces: it may be here before what it replaces.
+    # Ids that a version replaces. Those records may arrive later.
     """CREATE TABLE replaced (
         old BLOB NOT NULL, record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
         PRIMARY KEY (old, record)
@@ -81,13 +81,13 @@ _FIRST = (
         PRIMARY KEY (tag, record)
     ) WITHOUT ROWID""",
     "CREATE INDEX tag_record ON tag(record)",
-    # owner: the author also wrote the first version, so that all versions are gone, not only their own.
+    # owner: the author wrote the first version, so the retraction covers all authors' versions.
     """CREATE TABLE retracted (
         item BLOB, author BLOB, retraction BLOB NOT NULL, owner INTEGER NOT NULL, PRIMARY KEY (item, author)
     ) WITHOUT ROWID""",
-    # Ids of records that a retraction has deleted: they are answered with the retraction.
+    # Ids deleted by a retraction. Requests for them get the retraction.
     "CREATE TABLE retracted_record (id BLOB PRIMARY KEY, retraction BLOB NOT NULL) WITHOUT ROWID",
-    # What is to be deleted from the disk after the commit: files of blocks, and (empty) traces in pages.
+    # Pending erasure of block files or, for an empty CID, of traces in pages.
     "CREATE TABLE erasure (cid BLOB PRIMARY KEY) WITHOUT ROWID",
     """CREATE TABLE period_sum (
         scope BLOB, author BLOB, period INTEGER, count INTEGER NOT NULL, value BLOB NOT NULL,
@@ -107,7 +107,7 @@ _FIRST = (
         rowid INTEGER PRIMARY KEY, path BLOB NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,
         key BLOB
     )""",
-    # Which items need a block: who may see one of them may have it.
+    # The records that use a block. A reader of any of them may have it.
     """CREATE TABLE block_use (
         cid BLOB NOT NULL, record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
         PRIMARY KEY (cid, record)
@@ -129,13 +129,13 @@ _FIRST = (
         author BLOB PRIMARY KEY, trust TEXT NOT NULL, petname TEXT UNIQUE COLLATE NOCASE,
         since INTEGER NOT NULL
     ) WITHOUT ROWID""",
-    # Whose versions of other people's pages count: those within the reader's trust.
+    # Authors within the horizon, whose versions of others' pages count.
     "CREATE TABLE near (author BLOB PRIMARY KEY) WITHOUT ROWID",
     """CREATE TABLE epoch (
         tag BLOB PRIMARY KEY, secret BLOB NOT NULL, author BLOB NOT NULL, circle TEXT NOT NULL,
         made INTEGER NOT NULL, current INTEGER NOT NULL
     ) WITHOUT ROWID""",
-    # Where own items came from, so that importing again makes no records.
+    # Source files of the user's items, so that a repeated import makes no records.
     """CREATE TABLE source (
         path BLOB PRIMARY KEY, digest BLOB NOT NULL, item BLOB NOT NULL, record BLOB NOT NULL
     ) WITHOUT ROWID""",
@@ -145,8 +145,7 @@ _FIRST = (
     """CREATE TABLE posting (
         stem INTEGER, doc INTEGER, class INTEGER NOT NULL, PRIMARY KEY (stem, doc)
     ) WITHOUT ROWID""",
-    # Postings of the newest documents: sorted arrays of one document each, or joined ones of several, whose
-    # documents lie within first and last.
+    # The newest postings, as sorted arrays for the documents from first to last.
     """CREATE TABLE recent_posting (
         rowid INTEGER PRIMARY KEY, first INTEGER NOT NULL, last INTEGER NOT NULL, joined INTEGER NOT NULL,
         entries BLOB NOT NULL
@@ -167,7 +166,7 @@ def first(db: Database) -> None:
 
 @MIGRATIONS(name="0002_bytes_of_periods")
 def bytes_of_periods(db: Database) -> None:
-    """How many bytes a period's records have: what quotas count, kept instead of counted each time."""
+    """Store each period's size, so that quotas need not recount it."""
     db.execute("ALTER TABLE period_sum ADD COLUMN bytes INTEGER NOT NULL DEFAULT 0")
     db.execute(
         "UPDATE period_sum SET bytes = (SELECT coalesce(sum(length(block)), 0) FROM record WHERE wire"
@@ -183,19 +182,19 @@ _INDEX = (
     """CREATE TABLE document (
         doc INTEGER PRIMARY KEY, length INTEGER NOT NULL, public INTEGER NOT NULL, lang TEXT NOT NULL
     )""",
-    # Of the documents, by language: how many, and how long together.
+    # Number and total length of documents by language.
     """CREATE TABLE document_total (
         public INTEGER, lang TEXT, documents INTEGER NOT NULL, length INTEGER NOT NULL,
         PRIMARY KEY (public, lang)
     ) WITHOUT ROWID""",
-    # Documents that are no more, and of which there may be postings.
+    # Removed documents that may still have postings.
     "CREATE TABLE forgotten_document (doc INTEGER PRIMARY KEY)",
     """CREATE TABLE recent_posting (
         rowid INTEGER PRIMARY KEY, count INTEGER NOT NULL, stems BLOB NOT NULL, codes BLOB NOT NULL,
         entries BLOB NOT NULL
     )""",
     "CREATE TABLE posting_run (run INTEGER PRIMARY KEY, level INTEGER NOT NULL, target INTEGER)",
-    # The large columns last: what is not asked for is not read.
+    # Large columns come last, so that SQLite can skip them.
     """CREATE TABLE posting (
         rowid INTEGER PRIMARY KEY, run INTEGER NOT NULL, first INTEGER NOT NULL, last INTEGER NOT NULL,
         count INTEGER NOT NULL, stems BLOB NOT NULL, ends BLOB NOT NULL, publics BLOB NOT NULL,
@@ -208,7 +207,7 @@ _INDEXED_AT_ONCE = 1000
 
 @MIGRATIONS(name="0003_runs_of_postings")
 def runs_of_postings(db: Database) -> None:
-    """Postings as sorted arrays in place of rows; the index is made anew from the records."""
+    """Rebuild the index with postings in sorted arrays instead of rows."""
     for statement in _INDEX:
         db.execute(statement)
     heads = "SELECT rowid, block, scope = x'' FROM record WHERE head AND shown ORDER BY rowid"
@@ -224,13 +223,13 @@ def runs_of_postings(db: Database) -> None:
 
 
 _NEWS = (
-    # Items that came and were not looked at for news. The number is never given twice.
+    # Items not yet checked for news. Numbers are never reused.
     """CREATE TABLE arrival (
         seq INTEGER PRIMARY KEY AUTOINCREMENT,
         record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE
     )""",
     "CREATE INDEX arrival_record ON arrival(record)",
-    # seq is that of the arrival. reason: absent where it is news for what it matches alone.
+    # seq: the arrival's. reason: NULL if it only matches a saved question.
     """CREATE TABLE news (
         seq INTEGER PRIMARY KEY,
         record INTEGER NOT NULL UNIQUE REFERENCES record(rowid) ON DELETE CASCADE, reason TEXT
@@ -250,17 +249,16 @@ _NEWS = (
 
 @MIGRATIONS(name="0004_news")
 def news(db: Database) -> None:
-    """What came from now on and was not looked at, and saved questions; what is here already is no news."""
+    """Add tables for news and saved questions. Existing items are not news."""
     for statement in _NEWS:
         db.execute(statement)
 
 
 @MIGRATIONS(name="0005_sketches_that_no_text_could_show")
 def sketches_that_no_text_could_show(db: Database) -> None:
-    """Documents whose sketch counts as none, for there is no text that it could be of, are found by it no
-    more."""
+    """Reindex documents whose sketch fails `counted_sketch`."""
     rows = db.conn.execute("SELECT record.rowid, block FROM document JOIN record ON record.rowid = doc")
-    # Of many records only the numbers are kept at once, and runs are written anew once.
+    # Collect only rowids, to save memory and rewrite the runs once.
     found = [
         rowid
         for rowid, block in rows
@@ -291,7 +289,7 @@ MIGRATIONS(name="0010_comment_words")(comment_words)
 
 @MIGRATIONS(name="0011_media")
 def media(db: Database) -> None:
-    """Own files are shared without some of their parts, and the texts of PDFs are read."""
+    """Add pieces of own files, and schedule the reading of PDFs."""
     db.execute("ALTER TABLE own_file ADD COLUMN pieces TEXT")
     db.execute(
         "INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document"
