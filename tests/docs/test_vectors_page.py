@@ -17,7 +17,8 @@ def names(value: Any) -> Iterator[str]:
     """The names of all fields; those of a message in plain form are the program's own."""
     if isinstance(value, dict):
         for name, part in value.items():
-            yield name
+            if not name.startswith("bafy"):  # record ids as keys are data
+                yield name
             if name != "message":
                 yield from names(part)
     elif isinstance(value, list):

@@ -242,7 +242,7 @@ class Sync:
 
     async def use_room(self) -> None:
         """Want the records again that were cut off in circles, if there is room now."""
-        if self._floors and await self._env.store.read(self.shares.has_gained_room):
+        if bool(self._floors) and await self._env.store.read(self.shares.has_gained_room):
             await self.people_changed()
 
     def _begin(self, peer: PeerConnection) -> None:
@@ -464,7 +464,7 @@ class Sync:
 
     async def _apply_departures(self) -> None:
         store, view = self._env.store, self._people.view
-        if view.circles and await store.read(lambda db: departures_due(db, view)):
+        if bool(view.circles) and await store.read(lambda db: bool(departures_due(db, view))):
             try:
                 if await store.write(lambda db: apply_departures(db, self._people.view)):
                     self.reconnect()
