@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import io
 import os
 import stat
 from pathlib import Path
@@ -28,4 +29,5 @@ def open_regular(path: Path | str) -> BinaryIO:
     if not stat.S_ISREG(mode):
         os.close(descriptor)
         raise NotRegular(errno.EINVAL, "Is a directory" if stat.S_ISDIR(mode) else "Not a regular file", path)
-    return os.fdopen(descriptor, "rb")
+    # With a stated size Python does not ask whether the file is a terminal.
+    return os.fdopen(descriptor, "rb", io.DEFAULT_BUFFER_SIZE)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import write_body
-from pkn_protocol.records.cbor import encode
+from pkn_protocol.records.cbor import encode_checked
 from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import (
@@ -96,7 +96,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
         return body
     hrefs = [href for href in targets if named_item(href) not in links]
     body = replace(body, links=links)
-    room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode(write_body(body)))
+    room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode_checked(write_body(body)))
     if len(hrefs) * ENTRY_BYTES > room:
         # Readers find by name what has no room, so equal names come first.
         name = {href: path_in(href)[-1] for href in hrefs}
