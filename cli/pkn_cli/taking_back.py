@@ -40,7 +40,7 @@ def described(planned: RetractSummary) -> Iterator[str]:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
     if archived := sum(one.archived for one in planned.items):
-        yield f"{count(archived, 'page')} that others wrote on will be archived instead; --erase deletes"
+        yield f"{count(archived, 'page')} that others wrote on will be archived instead"
     yield from attachment_lines(planned.attachments)
 
 
@@ -83,6 +83,13 @@ def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
         ]
         if names:
             app.note(f"{words}: {', '.join(names)}")
+
+
+def name_archived(app: App, items: list[str]) -> None:
+    for item in items:
+        app.say(f"{item_ref(item)}  archived, because others wrote on it; members still read its history")
+    if items:
+        app.note(f"to delete all versions: {app.typed('retract --erase ' + ' '.join(map(item_ref, items)))}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

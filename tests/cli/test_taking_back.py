@@ -31,6 +31,7 @@ def test_several_are_one_request_and_one_line(run: Run, ask: Any, daemon: FakeDa
     assert daemon.body() == {
         "items": ["abcd2345", "efgh2345"],
         "paths": [str(gone)],
+        "archive": True,
     }
     assert [one["id"] for one in ask("retract", "--import", "--yes")["items"]] == [ITEM, ITEM]
     assert daemon.body()["last_import"] is True
@@ -54,7 +55,7 @@ def test_one_question_names_a_few_and_says_who_has_them(
     assert [asked.body.get("dry_run", False) for asked in daemon.asked] == [True]
     assert on_terminal("retract", str(tmp_path), typed="y\n")[0] == 0
     # What was shown goes, whatever has come in from the folder since.
-    assert daemon.body() == {"items": [ITEM] * 10}
+    assert daemon.body() == {"items": [ITEM] * 10, "archive": True}
 
 
 def test_a_name_that_is_an_item_and_a_file_is_asked_about(

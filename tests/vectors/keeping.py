@@ -44,7 +44,7 @@ def copies(name: str, **changes: Value) -> dict[str, Any]:
     return {
         "name": name,
         "block": record.block.hex(),
-        "held": {cid_text(one): held for one, held in read_copies(record).items()},
+        "held": [[cid_text(one), held] for one, held in read_copies(record).items()],
     }
 
 

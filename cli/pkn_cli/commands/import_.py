@@ -199,16 +199,24 @@ def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
     items = tuple(dict.fromkeys(one.id for one in left if _is_too_wide(one)))
     if not items:
         return
-    from pkn_cli.taking_back import described, name_former_readers, planned_retraction, retract_items
+    from pkn_cli.taking_back import (
+        described,
+        name_archived,
+        name_former_readers,
+        planned_retraction,
+        retract_items,
+    )
 
-    request = RetractRequest(items)
+    request = RetractRequest(items, archive=True)
     click.echo("These items are shared with more people than their files now allow:", err=True)
     planned = planned_retraction(app, request)
     for line in described(planned):
         click.echo(line, err=True)
     if click.confirm("Retract for good?", err=True):
         retract_items(app, request)
-        click.echo(f"{count(len(items), 'item')} retracted", err=True)
+        archived = [one.id for one in planned.items if one.archived]
+        click.echo(f"{count(len(items) - len(archived), 'item')} retracted", err=True)
+        name_archived(app, archived)
         name_former_readers(app, planned.former_readers)
 
 

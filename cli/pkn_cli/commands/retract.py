@@ -22,6 +22,7 @@ from pkn_cli.output.terminal import can_ask, clip
 from pkn_cli.taking_back import (
     attachment_lines,
     described,
+    name_archived,
     name_former_readers,
     planned_retraction,
     retract_items,
@@ -95,7 +96,7 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
     deleted = count(sum(one.versions for one in done.items), "version")
     archived = [one.id for one in done.items if one.archived]
     app.say(f"{count(len(done.items) - len(archived), 'item')} retracted, {deleted} deleted here")
-    _name_archived(app, archived)
+    name_archived(app, archived)
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
@@ -123,19 +124,12 @@ def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
         item = detail.item
     done = app.answer(RETRACT.of(item), RetractOptions(archive))
     if done.archived:
-        _name_archived(app, [done.id])
+        name_archived(app, [done.id])
         return
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
-
-
-def _name_archived(app: App, items: list[str]) -> None:
-    for item in items:
-        app.say(f"{item_ref(item)}  archived, because others wrote on it; members still read its history")
-    if items:
-        app.note(f"to delete all versions: {app.typed('retract --erase ' + ' '.join(map(item_ref, items)))}")
 
 
 def _numbered(app: App, what: str) -> str:

@@ -29,7 +29,7 @@ from pknd.storage.store.sources.source_files import forget_sources
 
 SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
-    *("feed", "feed_entry", "enclosure", "served_feed", "web_page"),
+    *("feed", "feed_entry", "enclosure", "served_feed", "web_page", "former_member", "listed_record"),
 )
 """Tables of the user's setup and the daemon's knowledge, copied unchecked."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
@@ -65,6 +65,8 @@ def salvage(
         for table in (*SET_UP, *KEPT):
             _take_table(source, target, table, done)
         _remove_retracted(target)
+        # The backup's records may be from before a departure, so the daemon applies all again.
+        target.execute("UPDATE former_member SET parts = x''")
     blocks = _Blocks(source, target, files)
     epochs = {tag: EpochKey(secret) for tag, secret in target.execute("SELECT tag, secret FROM epoch")}
     # Devices go first, since ingesting their records needs them.
