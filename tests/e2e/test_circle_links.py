@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-import asyncio
+import sqlite3
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from pkn_client import connect
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.invitations import InviteRequest, Joining, JoinRequest, JoinState
+from pkn_protocol.control.invitations import INVITE, JOIN, InviteRequest, Joining, JoinRequest, JoinState
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.invitations.text import read_invitation, write_invitation
+from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
+from pknd.social.trust.named_circles import write_roster
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import befriend, key, meet, opinions, until_read, write
+from tests.support.people import Person
 from tests.support.titles import titles
 
 Team = tuple[Inside, Inside, Inside, str]
@@ -147,17 +152,40 @@ async def test_a_leaver_leaves_the_list_and_can_come_back_until_removed(team: Te
         await bruno.daemon.social.circles.join("aero")
 
 
+async def test_the_largest_roster_fits_into_a_grant_and_a_full_circle_refuses(team: Team) -> None:
+    anna, _, chiara, _ = team
+    people = [Person(f"Member {number}") for number in range(100)]
+
+    def fill(db: sqlite3.Connection) -> None:
+        for _ in range(65):
+            write_roster(db, anna.env, "aero", {}, begin=True)
+        for group in (people[:50], people[50:]):
+            names = {one.author: "n" * 32 for one in group}
+            grants = write_roster(
+                db, anna.env, "aero", dict.fromkeys(names, 0), begin=True, names=names, quits=True
+            )
+        # No device of theirs is known, so the grant has 8 boxes of 82 bytes.
+        assert len(grants[-1].block) + (GRANT_BOXES - 8) * 82 <= RECORD_BYTES
+
+    await anna.env.store.write(fill)
+    with pytest.raises(DomainError, match="is full"):
+        await join(chiara, await link_of(anna))
+
+
 @pytest.mark.long
-async def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: Path) -> None:
-    anna, *others = (Inside(f"Person {number}", tmp_path) for number in range(73))
-    async with AsyncExitStack() as stack:
-        for one in (anna, *others):
-            await stack.enter_async_context(one.running())
+def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: Path) -> None:
+    anna, *others = (Node(f"Person{number}", tmp_path) for number in range(73))
+
+    def accept(guest: Node, text: str) -> Joining:
+        return connect(guest.home).call(JOIN, JoinRequest(text))
+
+    with running(anna, *others), ThreadPoolExecutor(40) as pool:
         for friend in others[:32]:
-            await befriend(friend, anna)
-        await anna.daemon.social.circles.new("aero", CircleRequest())
-        link = await link_of(anna)
-        joined = await asyncio.gather(*(join(guest, link) for guest in others[32:]))
+            accept(friend, connect(anna.home).call(INVITE, InviteRequest()).invitation)
+        wait_for("32 connections", lambda: anna.online() == 32)
+        anna.pkn("circle", "new", "aero")
+        link = anna.pkn("invite", "--circle", "aero")["invitation"]
+        joined = list(pool.map(accept, others[32:], [link] * 40))
         assert [one.problems for one in joined if one.state is not JoinState.JOINED] == []
-        assert len(await members(anna)) == 40
-        await until("32 connections", lambda: len(anna.daemon.network.channel.links) <= 32)
+        assert len(anna.pkn("circle", "show", "aero")["members"]) == 40
+        wait_for("the usual number of connections", lambda: anna.online() <= 32, seconds=60)

@@ -20,7 +20,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.network.invitations.leaving import answer_member
-from pknd.network.invitations.links import answer_guest
+from pknd.network.invitations.links import LinkHost
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
@@ -70,6 +70,7 @@ class Host:
         self._people = people
         self._admissions = admissions
         self._tasks = Tasks()
+        self._links = LinkHost(env, people)
         self._turn = asyncio.Lock()
         """Two requests at once would both count as the first use of an invitation."""
 
@@ -82,6 +83,10 @@ class Host:
 
     async def _answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
+            if isinstance(message, m.Join):
+                saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message))
+                if saved is not None and saved.circle is not None:
+                    return await self._links.answer(saved, peer, message.name)
             async with self._turn:
                 if isinstance(message, m.Seat):
                     return await answer_member(self._env, self._people, peer.author, message)
@@ -94,8 +99,6 @@ class Host:
 
     async def _decide(self, peer: PeerAuthenticated, message: m.Join) -> m.Joined:
         saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message))
-        if saved is not None and saved.circle is not None:
-            return await answer_guest(self._env, self._people, saved, peer, message.name)
         state = _state(saved, peer.author, self._env.now())
         if saved is None or state is not m.JoinState.ADMITTED:
             log.event("invitation.refused", reason=state.name.lower(), device=peer.device.hex()[:16])

@@ -21,7 +21,7 @@ from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
 _LEAST_WAIT_SECONDS = 0.02
 _MOST_WAIT_SECONDS = 60.0
 GUEST_SECONDS = 20.0
-"""A stranger who is one too many stays so long, since they may have an invitation."""
+"""A stranger or newcomer who is one too many stays so long, since they may have an invitation."""
 
 
 class Connections(Protocol):
@@ -118,7 +118,7 @@ class Dialer:
         gone = self._neighbours.connected(self._describe(device))
         if isinstance(gone, bytes):
             self._neighbours.disconnected(gone)
-            if may_be_guest and not self._describe(DeviceId(gone)).near:
+            if may_be_guest and (gone == device or not self._describe(DeviceId(gone)).near):
                 self._guests[DeviceId(gone)] = self._clock() + GUEST_SECONDS
             else:
                 self._too_many[DeviceId(gone)] = None
