@@ -65,6 +65,8 @@ class Dialer:
         self._plan = DialPlan(me, chance=chance)
         self._neighbours: Neighbourhood[Key] = Neighbourhood(chance=chance, limits=limits)
         self._too_many: dict[DeviceId, None] = {}
+        self._arriving: set[DeviceId] = set()
+        """Dialled devices that `met` has not heard of yet. They take a place already."""
         self._guests: dict[DeviceId, float] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
         self._wake = Wakeup()
@@ -112,9 +114,12 @@ class Dialer:
     def met(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
         is_full = len(self._neighbours.neighbours) >= self._neighbours.limits.most
+        if device in self._arriving:
+            self._wake.set()
         self._place(device, may_be_guest=is_full)
 
     def _place(self, device: DeviceId, *, may_be_guest: bool) -> None:
+        self._arriving.discard(device)
         gone = self._neighbours.connected(self._describe(device))
         if isinstance(gone, bytes):
             self._neighbours.disconnected(gone)
@@ -129,6 +134,7 @@ class Dialer:
         self._neighbours.disconnected(device)
         self._too_many.pop(device, None)
         self._guests.pop(device, None)
+        self._arriving.discard(device)
         self._plan.lost(device, self._clock(), refused=refused)
         self._wake.set()
 
@@ -169,7 +175,7 @@ class Dialer:
     def _choose(self, ready: list[Key], under_way: list[Key], later: int) -> list[Key]:
         return self._neighbours.choose(
             [self._candidate(key) for key in ready],
-            [self._candidate(key) for key in under_way],
+            [self._candidate(key) for key in (*under_way, *self._arriving)],
             later,
             self._clock(),
         )
@@ -200,6 +206,8 @@ class Dialer:
             self._wake.set()
         if device is not None:
             self.found_by.setdefault(device, dial.found)
+            if self._connections.is_connected(device) and device not in self._neighbours.neighbours:
+                self._arriving.add(device)
 
     async def _try(self, dial: Dial, address: Address) -> tuple[DialOutcome, str | None, DeviceId | None]:
         try:
