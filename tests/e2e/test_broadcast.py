@@ -55,7 +55,7 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
         for one, other in combinations(daemons, 2):
             await other.network.channel.dial("127.0.0.1", one.network.channel.port)
         for daemon in daemons:
-            await until("a full mesh", lambda d=daemon: len(d.sync.peers()) == len(PEOPLE) - 1)  # type: ignore[misc]
+            await until("a full mesh", lambda d=daemon: len(d.network.sync.peers()) == len(PEOPLE) - 1)  # type: ignore[misc]
             for peer in daemon.network.sync.peers().values():
                 async with asyncio.timeout(20):
                     await peer.in_step.wait()

@@ -37,7 +37,7 @@ async def meet(ann: Daemon, ben: Daemon) -> None:
 
 async def in_step(*daemons: Daemon) -> None:
     for daemon in daemons:
-        await until("a peer", lambda d=daemon: len(d.sync.peers()) == 1)  # type: ignore[misc]
+        await until("a peer", lambda d=daemon: len(d.network.sync.peers()) == 1)  # type: ignore[misc]
     for daemon in daemons:
         [peer] = daemon.network.sync.peers().values()
         await peer.in_step.wait()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, TypeVar
 
 from pkn_protocol.control.status import LogLevel
@@ -15,6 +16,7 @@ Loop = Callable[[], Awaitable[None]]
 
 PAUSE_SECONDS = 5.0
 """Pause before a failed loop starts again: a full disk stays full for a while."""
+_log_failure = partial(log.failure, "daemon.task_failed")
 
 
 async def kept_up(name: str, loop: Loop, *, pause: float = PAUSE_SECONDS) -> None:
@@ -35,14 +37,10 @@ async def kept_up(name: str, loop: Loop, *, pause: float = PAUSE_SECONDS) -> Non
         await asyncio.sleep(pause)
 
 
-def _log_failure(error: BaseException) -> None:
-    log.failure("daemon.task_failed", error)
-
-
 class Tasks:
     """Running tasks. `failed` gets their errors; it is None where those who await a task report them."""
 
-    def __init__(self, failed: Callable[[BaseException], None] | None = _log_failure) -> None:
+    def __init__(self, failed: Callable[[BaseException], object] | None = _log_failure) -> None:
         self._failed = failed
         self._running: set[asyncio.Task[Any]] = set()
 

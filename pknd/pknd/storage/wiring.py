@@ -15,7 +15,7 @@ class StorageWing:
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
         self.env, self.config, self.home = env, config, home
         self.backups = NightlyBackups(env, config)
-        self.config_changed = Listeners[[Config]](lambda _: self.backups.changed())
+        self.config_changed = Listeners[[Config]](lambda _: self.backups.wakeup.set())
         config.on_change = self.config_changed.tell
         self.loops: dict[str, Loop] = {"back up": self.backups.run}
 

@@ -28,10 +28,6 @@ from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.wide_audiences import with_too_wide
 
 
-def _feed_lists(request: ImportRequest) -> list[str]:
-    return [path for path in request.paths if is_feed_list(Path(path))]
-
-
 class LongWork:
     def __init__(
         self,
@@ -65,7 +61,7 @@ class LongWork:
         if not request.paths:
             yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(done))
             return
-        lists = await asyncio.to_thread(_feed_lists, request)
+        lists = await asyncio.to_thread(lambda: [path for path in request.paths if is_feed_list(Path(path))])
         request = replace(request, paths=tuple(path for path in request.paths if path not in lists))
         async with aclosing(self._importer.run(request)) as steps:
             async for step in steps:

@@ -35,11 +35,7 @@ class NightlyBackups:
         self._env = env
         self._config = config
         self._problem: str | None = None
-        self._wake = Wakeup()
-
-    def changed(self) -> None:
-        """Look at the settings again."""
-        self._wake.set()
+        self.wakeup = Wakeup()
 
     async def state(self) -> NightlyBackup | None:
         """Return when the last backup was made and what prevents the next; None without a folder."""
@@ -62,7 +58,7 @@ class NightlyBackups:
         """Make the backups that are due, as long as the daemon runs."""
         while True:
             self._problem = await self._turn()
-            await self._wake.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
+            await self.wakeup.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
 
     async def _turn(self) -> str | None:
         """Make a backup if one is due; return what prevented it."""

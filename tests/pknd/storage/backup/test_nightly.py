@@ -40,11 +40,11 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         await anna.config.set("backup_folder", str(folder))
         await until_so("the missing folder to be told", made, (0, True))
         folder.mkdir()
-        daemon.storage.backups.changed()
+        daemon.storage.backups.wakeup.set()
         await until_so("the first backup", made, (1, False))
-        daemon.storage.backups.changed()
+        daemon.storage.backups.wakeup.set()
         anna.offset = DAY
-        daemon.storage.backups.changed()
+        daemon.storage.backups.wakeup.set()
         await until_so("the next night's backup", made, (2, False))
     with max(folder.iterdir()).open("rb") as file:
         assert read_header(file).author == anna.env.keys.author
