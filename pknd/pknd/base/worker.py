@@ -77,8 +77,9 @@ OnMessage = Callable[[Pipes, bytes, bytes], None]
 class Worker:
     """A module that runs as a child from the first request on, and again after it has ended.
 
-    The child is killed when a request takes more than `seconds`, or none comes for `idle_seconds`. Its
-    environment is empty unless one is given. All methods block, and several threads may call them.
+    The child is killed when a request takes more than `seconds`, or none comes for `idle_seconds`. A request
+    that starts the child has `start_seconds` more. The environment is empty unless one is given.
+    All methods block, and several threads may call them.
     """
 
     def __init__(
@@ -86,11 +87,13 @@ class Worker:
         module: str,
         *arguments: str,
         seconds: float,
+        start_seconds: float = 0,
         idle_seconds: float = math.inf,
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self._command = (sys.executable, "-P", "-m", module, *arguments)
         self._seconds = seconds
+        self._start_seconds = start_seconds
         self._idle_seconds = idle_seconds
         self._environment = environment or {}
         self._lock = threading.Lock()
@@ -110,7 +113,7 @@ class Worker:
     def ask(self, request: bytes, on_message: OnMessage | None = None) -> bytes:
         """Return the child's reply, or raise `WorkerFailed`."""
         with self._lock:
-            deadline = time.monotonic() + self._seconds
+            deadline = time.monotonic() + self._seconds + (0 if self.pid else self._start_seconds)
             while True:
                 # A child that ended while it was idle costs no request.
                 may_retry = self.pid is not None

@@ -10,13 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pknd.base.worker import Worker, WorkerFailed
 
 SECONDS = 3.0
+_START_SECONDS = 30.0
+"""A busy machine takes seconds to load the libraries. That is not the fault of the text."""
 
 
 class Renderer:
     """The process that renders. It begins with the first text, and again after one that took too long."""
 
     def __init__(self, *, seconds: float = SECONDS) -> None:
-        self._worker = Worker("pknd.formats.html.rendering", seconds=seconds)
+        self._worker = Worker("pknd.formats.html.rendering", seconds=seconds, start_seconds=_START_SECONDS)
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
@@ -25,11 +27,16 @@ class Renderer:
 
         A text that takes too long is returned as it was written, in HTML that says so by its looks.
         """
-        reply = self._thread.submit(self._worker.ask, json.dumps([text, title]).encode())
+        reply = self._thread.submit(self._render, text, title)
         try:
             return (await asyncio.wrap_future(reply)).decode()
         except WorkerFailed:
             return as_written(text)
+
+    def _render(self, text: str, title: str) -> bytes:
+        if self._worker.pid is None:
+            self._worker.ask(b'["", ""]')
+        return self._worker.ask(json.dumps([text, title]).encode())
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)
