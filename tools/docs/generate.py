@@ -34,7 +34,8 @@ print one per line. An error is then `{"error": {"code", "message", "hint"}}` on
 def main() -> int:
     status: int = runpy.run_path(str(Path(__file__).with_name("reference.py")))["main"]()
     manual = runpy.run_path(str(Path(__file__).with_name("manual.py")))["manual_page"]
-    for path, written in ((PAGE, page()), (FOLDER / "pkn.1", manual())):
+    openapi = runpy.run_path(str(Path(__file__).with_name("openapi.py")))["document"]
+    for path, written in ((PAGE, page()), (FOLDER / "pkn.1", manual()), (FOLDER / "openapi.json", openapi())):
         if path.exists() and path.read_text("utf-8") == written:
             continue
         if "--check" in sys.argv:

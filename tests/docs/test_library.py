@@ -1,0 +1,124 @@
+"""The Python library, its page and the OpenAPI document, against real daemons."""
+
+from __future__ import annotations
+
+import asyncio
+import doctest
+import json
+from collections.abc import AsyncIterator
+from dataclasses import MISSING, fields
+from pathlib import Path
+from typing import Any
+
+import pytest
+from openapi_schema_validator import validate as validate_value
+from openapi_spec_validator import validate
+
+import pkn_client
+from pkn_cli import failures
+from pkn_cli.client import ControlClient, path_of
+from pkn_protocol.control import items, news, people, status
+from pkn_protocol.control.routes import Route, Stream, all_routes
+from tests.support.inside import Inside
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+OPENAPI = json.loads((DOCS / "openapi.json").read_text("utf-8"))
+
+
+@pytest.fixture
+async def home(tmp_path: Path) -> AsyncIterator[Path]:
+    """Anna's home. She trusts Bruno, whose note is among her news."""
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+
+    def meet() -> None:
+        hers, his = pkn_client.connect(anna.folder), pkn_client.connect(str(bruno.folder))
+        there = his.call(status.STATUS)
+        hers.call(people.CONNECT, people.ConnectRequest(there.listen[0]))
+        hers.call(people.TRUST.of(there.id), people.TrustRequest("Bruno"))
+        his.publish("It grows with speed.", title="Drag", to="public")
+        next(hers.news(follow=True))
+
+    async with anna.running(), bruno.running():
+        await asyncio.to_thread(meet)
+        yield anna.folder
+
+
+async def test_the_examples_of_the_page_run(
+    home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PKN_HOME", str(home))
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "notes").mkdir()
+    for name in ("beans", "peas"):
+        (tmp_path / "notes" / f"{name}.md").write_text(f"Sow {name} in spring.")
+    result = await asyncio.to_thread(
+        doctest.testfile, str(DOCS / "python.md"), module_relative=False, verbose=False
+    )
+    assert result.attempted
+    assert not result.failed
+
+
+async def test_news_stay_until_they_are_marked_as_seen(home: Path) -> None:
+    for mark_seen, expected in ((False, ["Drag"]), (True, ["Drag"]), (False, [])):
+        lines = await asyncio.to_thread(
+            list[news.NewsLine], pkn_client.connect(home).news(mark_seen=mark_seen)
+        )
+        assert [line.item.title for line in lines] == expected
+
+
+async def test_every_route_is_served_and_answers_as_the_document_says(home: Path, tmp_path: Path) -> None:
+    pkn = pkn_client.connect(home)
+
+    def ask(route: Route[Any, Any]) -> bool:
+        values: dict[str, str | int]
+        values = {"item": pkn.publish(f"Lift {route}").id, "person": "Bruno", "key": "max_disk", "number": 1}
+        values |= {"path": str(tmp_path / route.path.replace("/", "-")), "address": "no address"}
+        needed = [
+            one
+            for one in (fields(route.request) if route.request else ())
+            if one.default is MISSING is one.default_factory
+        ]
+        given = {one.name: values.get(one.name, 1 if one.type == "int" else "lift") for one in needed}
+        request = route.request(**given) if route.request else None
+        route = route.of(*(values.get(name, "lift") for name in route.names))
+        try:
+            reply = next(pkn.lines(route, request)) if isinstance(route, Stream) else pkn.json(route, request)
+        except pkn_client.Error as error:
+            assert error.code not in ("no-such-route", "wrong-method", "internal", "not-running"), route
+            return False
+        content = OPENAPI["paths"][route.path][route.method.lower()]["responses"][str(route.status)][
+            "content"
+        ]
+        schema = content["application/x-ndjson" if isinstance(route, Stream) else "application/json"][
+            "schema"
+        ]
+        validate_value(reply, {**schema, "components": OPENAPI["components"]})
+        return True
+
+    # The page's examples read a content, and daemons in this process have no log.
+    routes = [one for one in all_routes().values() if one not in (items.PAYLOAD, status.LOG)]
+    routes.sort(key=lambda one: (one is status.SHUT_DOWN, one.method == "DELETE"))
+    assert sum([await asyncio.to_thread(ask, route) for route in routes]) > len(routes) / 2
+
+
+def test_the_document_is_valid_openapi() -> None:
+    validate(OPENAPI)
+
+
+def test_only_the_errors_of_the_commands_client_have_an_exit_status(tmp_path: Path) -> None:
+    with pytest.raises(pkn_client.NotRunning) as error:
+        pkn_client.connect(tmp_path).peers()
+    assert not hasattr(error.value, "status")
+    with pytest.raises(failures.NotRunning) as failure:
+        ControlClient(tmp_path, start_hint="start it").get(path_of("peers"))
+    assert (failure.value.status, failure.value.hint) == (3, "start it")
+
+
+def test_a_wrong_call_says_what_the_route_needs(tmp_path: Path) -> None:
+    pkn = pkn_client.connect(tmp_path)
+    with pytest.raises(TypeError, match=r"needs \.of\(item\)"):
+        pkn.call(items.ITEM)
+    with pytest.raises(TypeError, match="takes no Wait"):
+        pkn.call(items.TAGS, items.Wait())  # type: ignore[misc]
+    with pytest.raises(TypeError, match="use events"):
+        pkn.call(news.FOLLOW_NEWS)
