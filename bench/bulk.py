@@ -21,7 +21,10 @@ from statistics import median
 from bench.daemons import ask, client_of, cpu_seconds
 from bench.machine import busy_seconds
 from bench.report import Figure
-from pkn_cli.client import ControlClient
+from pkn_client.client import Client
+from pkn_protocol.control.items import FETCH, PUBLISH, PublishRequest, Wait
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.summaries import ITEMS, ListFilter
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 MIB = 1024 * 1024
@@ -166,9 +169,9 @@ def _gossip(anna: Node, bruno: Node, file: LargeFile) -> list[Figure]:
     ]
 
 
-def _latency(here: ControlClient, there: ControlClient, word: str) -> float:
+def _latency(here: Client, there: Client, word: str) -> float:
     began = time.perf_counter()
-    here.ask("POST", "/v1/items", body={"text": f"about {word}", "audience": "public"})
+    here.publish(f"about {word}", to="public")
     while not ask(there, word)["hits"]:
         if time.perf_counter() - began > _WAIT_SECONDS:
             raise TimeoutError(f"{word} did not arrive")
@@ -178,15 +181,14 @@ def _latency(here: ControlClient, there: ControlClient, word: str) -> float:
 def _published(anna: Node, bruno: Node, file: LargeFile, audience: str) -> str:
     """The file, with new chunks, in Bruno's list."""
     known = _items(bruno)
-    body = {"path": str(file.renewed()), "audience": audience}
-    client_of(anna).ask("POST", "/v1/items", body=body, seconds=_WAIT_SECONDS)
+    client_of(anna).call(PUBLISH, PublishRequest(path=str(file.renewed()), audience=audience))
     wait_for("the item", lambda: bool(_items(bruno) - known), seconds=_WAIT_SECONDS)
     [item] = _items(bruno) - known
     return item
 
 
 def _items(node: Node) -> set[str]:
-    found = client_of(node).get("/v1/items", [("kind", "file")])["items"]
+    found = client_of(node).json(ITEMS, ListFilter(kind=Kind.FILE))["items"]
     return {str(item["id"]) for item in found}
 
 
@@ -197,10 +199,8 @@ def _has_item(node: Node, item: str) -> bool:
 def _fetch(node: Node, item: str) -> float:
     """The seconds until all is there, on disk and verified."""
     began = time.perf_counter()
-    parameters = [("timeout_ms", str(int(_WAIT_SECONDS * 1000)))]
-    for event in client_of(node).stream("POST", f"/v1/items/{item}/fetch", parameters):
-        if event["event"] == "summary" and event["summary"]["complete"]:
-            return time.perf_counter() - began
+    if client_of(node).call(FETCH.of(item), Wait(int(_WAIT_SECONDS * 1000))).complete:
+        return time.perf_counter() - began
     raise RuntimeError("it did not come")
 
 

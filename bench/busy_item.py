@@ -9,7 +9,7 @@ from statistics import median
 
 from bench.daemons import filled, folder_of_documents
 from bench.report import Figure
-from pkn_cli.client import path_of
+from pkn_protocol.control.items import ITEM
 from pkn_protocol.records.ids import Cid, parse_cid
 from pkn_protocol.records.model import Comment, Rating, Vouch
 from pknd.storage.store.engine.database import open_database
@@ -35,7 +35,7 @@ def run() -> list[Figure]:
         if (len(shown["comments"]), shown["ratings"]["count"]) != (COMMENTS, RATINGS):
             raise RuntimeError("the item does not show all remarks")
         commands = _pairs(lambda item: node.run("show", item).check_returncode(), quiet, busy)
-        answers = _pairs(lambda item: node.control.get(path_of("items", item)), quiet, busy)
+        answers = _pairs(lambda item: node.control.json(ITEM.of(item)), quiet, busy)
     ratios = [many / none for none, many in commands]
     return [
         Figure("pkn show with the remarks", median(ratios), "× without", LIMIT, samples=ratios),

@@ -10,9 +10,12 @@ from pathlib import Path
 
 import psutil
 
+import pkn_client
 from bench.documents import texts, write_folder
-from pkn_cli.client import ControlClient, JsonObject
-from pkn_protocol.control.query import DEFAULT_HITS
+from pkn_client.client import Client
+from pkn_client.transport import JsonObject
+from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, Scope
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.harness import Node, running
 
 _QUIET_SECONDS = 1.0
@@ -41,9 +44,7 @@ def filled(folder: Path, documents: Path) -> Iterator[Node]:
 def import_folder(node: Node, documents: Path, audience: str = "trusted") -> float:
     """Import a folder without the command, and return the seconds that it took."""
     began = time.perf_counter()
-    body = {"paths": [str(documents)], "audience": audience}
-    for _ in client_of(node).stream("POST", "/v1/import", body=body):
-        pass
+    client_of(node).call(IMPORT, ImportRequest((str(documents),), audience))
     return time.perf_counter() - began
 
 
@@ -75,17 +76,12 @@ def _process(node: Node) -> psutil.Process:
     return psutil.Process(node.process.pid)
 
 
-def client_of(node: Node) -> ControlClient:
-    return ControlClient(node.home, start_hint="")
+def client_of(node: Node) -> Client:
+    return pkn_client.connect(node.home)
 
 
 def ask(
-    client: ControlClient, words: str, *, scope: str = "local", each: bool = False, limit: int = DEFAULT_HITS
+    client: Client, words: str, *, scope: str = "local", each: bool = False, limit: int = DEFAULT_HITS
 ) -> JsonObject:
     """The final answer to a query; `each`: copies of one text by themselves."""
-    body = {"query": words, "scope": scope, "each": each, "limit": limit}
-    for event in client.stream("POST", "/v1/query", body=body):
-        if event.get("event") == "final":
-            result: JsonObject = event["result"]
-            return result
-    raise RuntimeError("the answer broke off")
+    return client.json(QUERY, QueryRequest(words, scope=Scope(scope), each=each, limit=limit))

@@ -10,7 +10,7 @@ from statistics import median
 
 from bench.daemons import ask, cpu_seconds, import_folder, wait_until_idle
 from bench.report import Figure
-from pkn_cli.client import path_of
+from pkn_protocol.control.people import CONNECT, ConnectRequest
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
 from tests.support.harness import Node, running, wait_for
@@ -49,8 +49,7 @@ def _meeting(desk: Node, laptop: Node, number: int) -> tuple[float, float]:
             person = did_key(AuthorId(Ed25519Key.from_seed(os.urandom(32)).public))
             node.pkn("trust", person, f"Friend {person[-8:]}", "--yes")
             for note in range(NEW):
-                body = {"text": f"{word} {person} {note}", "audience": ("private", "trusted")[note % 2]}
-                node.control.ask("POST", path_of("items"), body=body)
+                node.control.publish(f"{word} {person} {note}", to=("private", "trusted")[note % 2])
             ask(node.control, word)
             wait_until_idle(node)
 
@@ -62,7 +61,7 @@ def _meeting(desk: Node, laptop: Node, number: int) -> tuple[float, float]:
         if desk.online():
             raise RuntimeError("the machines met too early")
         began, used = time.perf_counter(), cpu_seconds(desk) + cpu_seconds(laptop)
-        laptop.control.ask("POST", path_of("peers", "connect"), body={"address": address})
+        laptop.control.json(CONNECT, ConnectRequest(address=address))
         wait_for("the changes", lambda: has_all(desk) and has_all(laptop))
         for node in (desk, laptop):
             if len(ask(node.control, word, each=True, limit=2 * NEW)["hits"]) != 2 * NEW:

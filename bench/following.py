@@ -11,7 +11,7 @@ from statistics import median
 from bench.daemons import ask, client_of, cpu_seconds, wait_until_idle
 from bench.documents import texts, write_folder
 from bench.report import Figure
-from pkn_cli.client import JsonObject
+from pkn_client.transport import JsonObject
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 FOLDERS, FILES_EACH = 100, 100

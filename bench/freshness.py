@@ -10,7 +10,7 @@ from statistics import median
 from bench.daemons import ask, client_of
 from bench.machine import fsync_seconds, round_trip_seconds
 from bench.report import Figure
-from pkn_cli.client import ControlClient
+from pkn_client.client import Client
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 ROUNDS = 50
@@ -27,7 +27,7 @@ def run() -> list[Figure]:
             anna.connect(bruno)
             trust_each_other(anna, bruno)
             here, there = client_of(anna), client_of(bruno)
-            here.ask("POST", "/v1/items", body={"text": "warming", "audience": "public"})
+            here.publish("warming", to="public")
             wait_for("the first item to arrive", lambda: bool(ask(there, "warming")["hits"]))
             public = [_seconds(here, there, f"fresh{n}word", "public") for n in range(ROUNDS)]
             sealed = [_seconds(here, there, f"sealed{n}word", "trusted") for n in range(ROUNDS)]
@@ -52,9 +52,9 @@ def run() -> list[Figure]:
     ]
 
 
-def _seconds(here: ControlClient, there: ControlClient, word: str, audience: str) -> float:
+def _seconds(here: Client, there: Client, word: str, audience: str) -> float:
     began = time.perf_counter()
-    here.ask("POST", "/v1/items", body={"text": f"about {word}", "audience": audience})
+    here.publish(f"about {word}", to=audience)
     while not ask(there, word)["hits"]:
         if time.perf_counter() - began > _DEADLINE_SECONDS:
             raise TimeoutError(f"{word} did not arrive")

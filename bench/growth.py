@@ -15,11 +15,13 @@ from tempfile import TemporaryDirectory
 from matplotlib.figure import Figure as Plot
 from tabulate import tabulate
 
+import pkn_client
 from bench.catching_up import catch_up
 from bench.daemons import ask, client_of, cpu_seconds, import_folder, resident_mib, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import RESULTS, Figure
-from pkn_cli.failures import Failure
+from pkn_protocol.control.status import STATUS
+from pkn_protocol.control.summaries import ITEMS
 from tests.support.harness import Node, running, wait_for
 
 MEMORY_MIB = 150.0
@@ -73,8 +75,8 @@ def _measure(folder: Path, size: int) -> dict[str, float]:
         found["start, s"] = median(_restart(anna, asked[0]) for _ in range(STARTS))
         wait_until_idle(anna)
         found["query, ms"] = _ms_each(anna, lambda words: ask(client, words), asked)
-        found["list, ms"] = _ms_each(anna, client.get, ["/v1/items"] * 100)
-        found["status, ms"] = _ms_each(anna, client.get, ["/v1/status"] * 10)
+        found["list, ms"] = _ms_each(anna, client.get, [ITEMS.path] * 100)
+        found["status, ms"] = _ms_each(anna, client.get, [STATUS.path] * 10)
         idle = resident_mib(anna)
         found["sync, s"] = catch_up(anna, bruno, size).cpu_seconds
     database = (anna.home / "pkn.db").stat().st_size / 1e6
@@ -87,7 +89,7 @@ def _restart(node: Node, words: str) -> float:
     def answers() -> bool:
         try:
             return bool(ask(client_of(node), words)["hits"])
-        except Failure:
+        except pkn_client.Error:
             return False
 
     node.stop()

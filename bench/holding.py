@@ -14,11 +14,11 @@ from tempfile import TemporaryDirectory
 
 import psutil
 
+import pkn_client
 from bench.daemons import ask, client_of
 from bench.documents import texts
 from bench.payloads import text_payload
 from bench.report import Figure
-from pkn_cli.failures import Failure
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -119,7 +119,7 @@ def _start(node: Node) -> tuple[float, float]:
                 if not ask(client, _QUERIES[0])["hits"]:
                     raise RuntimeError("nothing was found")
                 break
-            except Failure:
+            except pkn_client.Error:
                 if process.poll() is not None or time.perf_counter() - began > 60:
                     raise
                 time.sleep(0.005)

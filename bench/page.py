@@ -13,6 +13,7 @@ from urllib.request import HTTPCookieProcessor, OpenerDirector, ProxyHandler, bu
 
 from bench.documents import texts, write_folder
 from bench.report import Figure
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.harness import Node, running
 
 ITEMS = 10_000
@@ -33,7 +34,7 @@ def run() -> list[Figure]:
         folder, node = Path(temporary) / "notes", Node("Anna", Path(temporary))
         write_folder(folder, notes)
         with running(node):
-            list(node.control.stream("POST", "/v1/import", body={"paths": [str(folder)]}))
+            list(node.control.lines(IMPORT, ImportRequest(paths=(str(folder),))))
             if node.pkn("status")["items"] != ITEMS:
                 raise RuntimeError("the notes were not imported")
             browser = build_opener(ProxyHandler({}), HTTPCookieProcessor())

@@ -20,7 +20,9 @@ from bench.daemons import ask, client_of
 from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_there, write_folder
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure
-from pkn_cli.client import ControlClient, path_of
+from pkn_client.client import Client
+from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest
+from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running, wait_for
 
 PEOPLE = 8
@@ -140,27 +142,24 @@ def _dealt(held: Collection, dealing: str, people: int, folder: Path) -> Iterato
 
 def _join(nodes: Sequence[Node]) -> None:
     """All connected, and all trust all."""
-    known = [node.control.get(path_of("status")) for node in nodes]
+    known = [node.control.json(STATUS) for node in nodes]
     for number, node in enumerate(nodes):
         for place, other in enumerate(known):
             if place > number:
-                node.control.ask("POST", "/v1/peers/connect", body={"address": other["listen"][0]})
+                node.control.json(CONNECT, ConnectRequest(address=other["listen"][0]))
             if place != number:
-                node.control.ask("POST", f"/v1/people/{other['id']}/trust", body={})
+                node.control.call(TRUST.of(other["id"]))
 
 
 def _names(asker: Node, count: int) -> dict[str, str]:
     """What the collection calls each item: the file's name that an item keeps, by id."""
     items = asker.pkn("list", "--limit", str(count))["items"]
     details = {item["id"]: item for item in items}
-    return {
-        cid: str(asker.control.get(f"/v1/items/{cid}", [("fetch", "0")])["name"]).removesuffix(".md")
-        for cid in details
-    }
+    return {cid: str(asker.control.show(cid, fetch=False).name).removesuffix(".md") for cid in details}
 
 
 def _ask(
-    client: ControlClient, held: Collection, number: str, scope: str, names: Mapping[str, str]
+    client: Client, held: Collection, number: str, scope: str, names: Mapping[str, str]
 ) -> tuple[float, int]:
     # A judged question is words alone: its quotation marks, dashes and colons are prose.
     text = held.queries[number].replace('"', " ").replace(" -", " ")

@@ -18,7 +18,7 @@ from pathlib import Path
 import psutil
 
 from bench.report import Figure
-from pkn_cli.client import path_of
+from pkn_protocol.control.items import PAYLOAD
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.internet import Machine, internet
 
@@ -137,7 +137,7 @@ def _publish(author: Machine, reader: Machine, size: int) -> str:
 def _fetch(reader: Machine, item: str) -> float:
     """Read a content through the daemon, and return the MB a second."""
     began = time.perf_counter()
-    with reader.control.content(path_of("items", item, "payload")) as content:
+    with reader.control.open(PAYLOAD.of(item)) as content:
         size = sum(map(len, content.pieces()))
     return size / 1e6 / (time.perf_counter() - began)
 

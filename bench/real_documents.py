@@ -91,7 +91,7 @@ def _finds(friend: Node, path: Path, word: str) -> bool:
     client = client_of(friend)
     # Samples often share a text, and copies would be folded into one result.
     hits = ask(client, word, each=True, limit=50)["hits"]
-    return any(client.get(f"/v1/items/{hit['id']}", [("fetch", "0")])["name"] == path.name for hit in hits)
+    return any(client.show(hit["id"], fetch=False).name == path.name for hit in hits)
 
 
 def main(folder: Path) -> int:

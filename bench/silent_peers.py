@@ -18,7 +18,8 @@ from statistics import median
 from bench.daemons import ask, client_of
 from bench.documents import texts, write_folder
 from bench.report import Figure
-from pkn_cli.client import ControlClient, JsonObject
+from pkn_client.client import Client
+from pkn_client.transport import JsonObject
 from tests.support.harness import Node, running, wait_for
 
 PEOPLE, SILENT = 8, 5
@@ -59,7 +60,7 @@ def _deal(documents: Mapping[str, str], others: Sequence[Node], folder: Path) ->
 
 
 def _measure(
-    client: ControlClient,
+    client: Client,
     others: Sequence[Node],
     queries: Sequence[str],
     case: str,
@@ -99,13 +100,13 @@ def _measure(
     ]
 
 
-def _ask(client: ControlClient, words: str, scope: str) -> tuple[float, JsonObject]:
+def _ask(client: Client, words: str, scope: str) -> tuple[float, JsonObject]:
     began = time.perf_counter()
     result = ask(client, words, scope=scope)
     return time.perf_counter() - began, result
 
 
-def _ask_after_silence(client: ControlClient, words: str, scope: str) -> tuple[float, JsonObject]:
+def _ask_after_silence(client: Client, words: str, scope: str) -> tuple[float, JsonObject]:
     """A query after one that everybody has answered or a few that went by: who was silent is forgotten where
     the asker waits for answers at all, so that the next silence is the first, which costs most."""
     for _ in range(_MOST_TRIES):

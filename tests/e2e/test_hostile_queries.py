@@ -7,8 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from pkn_cli.client import JsonObject, path_of
-from pkn_cli.failures import Failure
+import pkn_client
+from pkn_cli.client import path_of
+from pkn_client.transport import JsonObject
+from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running
 
 SLOW_SECONDS = 5.0
@@ -69,14 +71,14 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 
 def ask(node: Node, text: str, **more: object) -> JsonObject:
-    """The final result, or Failure; in time, and the daemon answers others afterwards."""
+    """The final result, or pkn_client.Error; in time, and the daemon answers others afterwards."""
     began = time.monotonic()
     try:
         body = {"query": text, **more}
         result: JsonObject = [*node.control.stream("POST", path_of("query"), body=body)][-1]["result"]
         return result
     finally:
-        node.control.get(path_of("status"))
+        node.control.json(STATUS)
         assert time.monotonic() - began < SLOW_SECONDS
 
 
@@ -98,7 +100,7 @@ def test_what_cannot_be_asked_is_refused_with_a_next_step(anna: Node, name: str,
     if route == "/v1/who" and REFUSED[name].startswith("keel "):
         pytest.skip("who has no filters")
     began = time.monotonic()
-    with pytest.raises(Failure) as refused:
+    with pytest.raises(pkn_client.Error) as refused:
         anna.control.ask("POST", route, body={"query": REFUSED[name]})
     assert time.monotonic() - began < SLOW_SECONDS
     assert refused.value.code != "internal"
@@ -107,12 +109,12 @@ def test_what_cannot_be_asked_is_refused_with_a_next_step(anna: Node, name: str,
         step in told for step in ("at least one", "use fewer", "kinds are", "is neither", "pkn people")
     )
     assert len(told) < 500
-    assert anna.control.get(path_of("status"))["items"] == 1
+    assert anna.control.json(STATUS)["items"] == 1
 
 
 def test_filters_of_the_request_are_read_as_warily(anna: Node) -> None:
     for more in ({"tags": ["\udcff"]}, {"author": "\udcff"}, {"author": "a\0b"}, {"kind": "\udcff"}):
-        with pytest.raises(Failure) as refused:
+        with pytest.raises(pkn_client.Error) as refused:
             ask(anna, "keel", **more)
         assert refused.value.code != "internal"
 

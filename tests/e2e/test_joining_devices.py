@@ -11,6 +11,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.own_settings import setting_blocks
 from tests.support.harness import Node, running, wait_for
@@ -26,8 +27,8 @@ def test_a_machine_joins_by_the_words_and_one_command(tmp_path: Path) -> None:
     film.write_bytes(bytes(range(256)) * 9000)
     with running(desk):
         item = desk.pkn("publish", str(film), "--to", "private")["id"]
-        words = str(desk.control.ask("POST", "/v1/identity/recovery-words", body={})["words"])
-        desk.control.ask("POST", "/v1/identity/recovery-words", body={"confirm": True})
+        words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
+        desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
         assert "24 recovery words" in desk.run("device", "invite").stderr
         invitation = desk.pkn("device", "invite", text=words)["invitation"]
         assert len(invitation) <= 150

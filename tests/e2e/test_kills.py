@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.client import ControlClient
-from pkn_cli.failures import Failure
+import pkn_client
 from tests.support.harness import Node, running
 
 FILES_AN_IMPORT = 120
@@ -36,14 +35,14 @@ class Publisher(threading.Thread):
 
     def __init__(self, node: Node, published: Published, life: int, number: int) -> None:
         super().__init__()
-        self._control = ControlClient(node.home, start_hint="")
+        self._control = pkn_client.connect(node.home)
         self._published = published
         self._name = f"{life}.{number}"
         self.began = threading.Event()
 
     def run(self) -> None:
         text = 0
-        with contextlib.suppress(Failure, OSError, ValueError):
+        with contextlib.suppress(pkn_client.Error, OSError, ValueError):
             while True:
                 long = "x" * (BLOCK_BYTES if text % 5 == 4 else 10)
                 body = {"text": f"# Note {self._name}.{text}\n\nturbulence {long}", "audience": "public"}
@@ -60,7 +59,7 @@ class Importing(threading.Thread):
 
     def __init__(self, node: Node, published: Published, life: int, folder: Path) -> None:
         super().__init__()
-        self._control = ControlClient(node.home, start_hint="")
+        self._control = pkn_client.connect(node.home)
         self._published = published
         self._life = life
         self._folder = folder
@@ -68,7 +67,7 @@ class Importing(threading.Thread):
 
     def run(self) -> None:
         number = 0
-        with contextlib.suppress(Failure, OSError, ValueError):
+        with contextlib.suppress(pkn_client.Error, OSError, ValueError):
             while True:
                 folder = self._folder / f"{self._life}.{number}"
                 folder.mkdir(parents=True)

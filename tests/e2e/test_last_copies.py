@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.work import ImportRequest
 from pknd.storage.backup.rotation import KEPT, add_backup
 from pknd.storage.home import Home
@@ -21,13 +21,13 @@ FORMS = ["markdown", "site", "feed", "bundle"]
 
 
 async def ask(person: Inside, method: str, route: str, **body: Any) -> Any:
-    client = ControlClient(person.folder, start_hint="")
+    client = pkn_client.connect(person.folder)
     return await asyncio.to_thread(client.ask, method, f"/v1/{route}", body=body or None)
 
 
 async def export(person: Inside, form: str, folder: Path, **more: Any) -> Any:
     folder.mkdir(exist_ok=True)
-    client, body = ControlClient(person.folder, start_hint=""), {"path": str(folder / "notes"), **more}
+    client, body = pkn_client.connect(person.folder), {"path": str(folder / "notes"), **more}
     events = await asyncio.to_thread(lambda: list(client.stream("POST", f"/v1/export/{form}", body=body)))
     return events[-1]["summary"]
 

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.client import ControlClient, path_of
+import pkn_client
+from pkn_protocol.control.people import PEERS
 from tests.support.harness import wait_for
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -79,7 +80,7 @@ class Newcomer:
         assert where.startswith(str(self.folder))
 
     def met(self, other: Newcomer) -> bool:
-        known = ControlClient(self.folder / "data" / "pkn", start_hint="").get(path_of("peers"))
+        known = pkn_client.connect(self.folder / "data" / "pkn").json(PEERS)
         peers = known["peers"]
         assert isinstance(peers, list)
         return other.name in [peer["name"] for peer in peers]

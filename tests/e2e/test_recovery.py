@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import path_of
+from pkn_protocol.control.summaries import ITEMS, ListFilter
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 OF_ADA = ["Orchard", "Tin"]
@@ -35,7 +35,7 @@ def two(tmp_path: Path) -> Iterator[tuple[Node, Node]]:
 
 def here(node: Node) -> list[str]:
     """The titles of those items whose content can be read without anybody."""
-    reply: Any = node.control.get(path_of("items"), [("limit", "50")])
+    reply: Any = node.control.json(ITEMS, ListFilter(limit=50))
     return sorted(item["title"] for item in reply["items"] if item["have_payload"])
 
 

@@ -7,7 +7,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-from pkn_cli.client import ControlClient, path_of
+import pkn_client
+from pkn_cli.client import path_of
 from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id
@@ -60,7 +61,7 @@ def names(person: Inside, which: str) -> set[bytes]:
 
 async def told(person: Inside) -> list[tuple[str, str, str]]:
     """The remarks that `pkn news` shows: the kind of each, its author's name, and its words."""
-    client = ControlClient(person.folder, start_hint="")
+    client = pkn_client.connect(person.folder)
     news: Any = await asyncio.to_thread(client.get, path_of("news"))
     lines = [line for line in news["lines"] if line["comment"]]
     return [(line["remark"], line["comment"]["author_name"], line["comment"]["text"]) for line in lines]

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from pkn_protocol.control.people import CONNECT, ConnectRequest
+from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running, wait_for
 
 PEOPLE, SILENT, NOTES = 8, 5, 4
@@ -70,8 +72,8 @@ def test_with_five_of_eight_silent_the_first_ten_are_the_same(tmp_path: Path) ->
             request = {"paths": [str(folder)], "audience": "public"}
             last = [*other.control.stream("POST", "/v1/import", body=request)][-1]
             assert last["summary"]["imported"] == NOTES
-            address = other.control.get("/v1/status")["listen"][0]
-            asker.control.ask("POST", "/v1/peers/connect", body={"address": address})
+            address = other.control.json(STATUS)["listen"][0]
+            asker.control.json(CONNECT, ConnectRequest(address=address))
         everything = PEOPLE * NOTES
         wait_for("all summaries", lambda: asker.pkn("status")["items"] >= everything)
         everybody = asked(asker, "everyone")
@@ -83,7 +85,7 @@ def test_with_five_of_eight_silent_the_first_ten_are_the_same(tmp_path: Path) ->
         assert some["peers_answered"] <= PEOPLE - SILENT
 
         for other in others:
-            person = other.control.get("/v1/status")["id"]
+            person = other.control.json(STATUS)["id"]
             asker.control.ask("POST", f"/v1/people/{person}/trust", body={})
         # The texts of whom one trusts come by themselves, and the first results are scored by them.
         wait_for("all texts", lambda: all(item["have_payload"] for item in listed(asker)))

@@ -7,8 +7,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+import pkn_client
 from pkn_cli.client import path_of
-from pkn_cli.failures import Failure
 from pknd.storage.store.engine.backups import backups
 from tests.life.model import PERSON_AT, Audience, Item, Role, Text
 from tests.support.harness import Node, wait_for
@@ -51,7 +51,7 @@ class Machine(Node):
                 return text.marker in self.ask("GET", "comments", text.id)["text"]
             version = f"{item.id}@1" if text.id == item.id else text.id
             return text.marker in json.dumps(self.control.get(path_of("items", version), _FETCH))
-        except Failure as failure:
+        except pkn_client.Error as failure:
             if failure.code not in _ABSENT:
                 raise
             return False

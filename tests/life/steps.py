@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pkn_cli.failures import Failure
+import pkn_client
 from tests.life.checks import meet
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role
@@ -215,7 +215,7 @@ def _correct(world: World, at: Machine, group: Audience) -> None:
         elif other.key in listed:
             try:
                 at.remove(group, other)
-            except Failure:
+            except pkn_client.Error:
                 # A friend may have brought the removal back in this moment.
                 if other.key in (at.members(group) or ()):
                     raise

@@ -10,7 +10,7 @@ import time
 from functools import partial
 from pathlib import Path
 
-from pkn_cli.failures import Failure
+import pkn_client
 from pknd.network.devices.joining import DeviceJoin, device_invitation
 from pknd.storage.home import open_home
 from tests.life.machine import Machine
@@ -83,7 +83,7 @@ def others_than(person: str) -> list[str]:
 def _connects(machine: Machine, other: Machine) -> bool:
     try:
         machine.ask("POST", "peers", "connect", address=other.ask("GET", "status")["listen"][0])
-    except Failure as failure:
+    except pkn_client.Error as failure:
         if failure.code != "unreachable":
             raise
         return False

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from tests.support.inside import Inside
 
@@ -24,7 +24,7 @@ def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:
 
 async def imported(one: Inside, *paths: Path, **request: object) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        client = ControlClient(one.folder, start_hint="")
+        client = pkn_client.connect(one.folder)
         body = {"paths": [str(path) for path in paths], **request}
         *_, last = client.stream("POST", "/v1/import", body=body)
         return dict(last["summary"])

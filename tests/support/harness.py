@@ -14,8 +14,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from pkn_cli.client import ControlClient, path_of
-from pkn_cli.failures import Failure
+import pkn_client
+from pkn_client.client import Client
+from pkn_protocol.control.people import PEERS
+from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import parse_did_key
 from pknd.social.people.recovery_writer import is_written
 from tests.support.forking import ForkedProcess, Forks
@@ -81,8 +83,8 @@ class Node:
         if self.process is not None and self.process.poll() is not None:
             raise AssertionError(f"{self.name} ended: {self.log_path.read_text()[-2000:]}")
         try:
-            self.control.get(path_of("status"))
-        except Failure:
+            self.control.json(STATUS)
+        except pkn_client.Error:
             return False
         return True
 
@@ -141,9 +143,9 @@ class Node:
         return [str(hit["title"]) for hit in self.query(*words)]
 
     @property
-    def control(self) -> ControlClient:
+    def control(self) -> Client:
         """The control API without a command, which costs a process."""
-        return ControlClient(self.home, start_hint="")
+        return pkn_client.connect(self.home, warn=print)
 
     @property
     def id(self) -> str:
@@ -160,7 +162,7 @@ class Node:
         self.pkn("trust", other.id, other.name, "--yes")
 
     def online(self) -> int:
-        known: Any = self.control.get(path_of("peers"))
+        known: Any = self.control.json(PEERS)
         return sum(peer["state"] == "online" for peer in known["peers"])
 
     def files_with(self, words: bytes) -> list[str]:

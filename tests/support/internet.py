@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from pkn_cli.client import path_of
+from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest, TrustRequest
+from pkn_protocol.control.status import SET_SETTING, STATUS, SettingRequest
 from tests.support.harness import Node, wait_for
 
 _ROUTER = """
@@ -86,14 +88,14 @@ class Machine(Node):
         return self.control.get(path_of(*path))
 
     def set(self, key: str, value: str) -> None:
-        self.control.ask("PUT", path_of("config", key), body={"value": value})
+        self.control.json(SET_SETTING.of(key), SettingRequest(value=value))
 
     def trust(self, other: Node) -> None:
-        status: Any = other.control.get(path_of("status"))
-        self.control.ask("POST", path_of("people", status["id"], "trust"), body={"petname": other.name})
+        status: Any = other.control.json(STATUS)
+        self.control.json(TRUST.of(status["id"]), TrustRequest(petname=other.name))
 
     def dial(self, other: Machine) -> None:
-        self.control.ask("POST", path_of("peers", "connect"), body={"address": other.host})
+        self.control.json(CONNECT, ConnectRequest(address=other.host))
 
     def peer(self, other: Machine) -> dict[str, Any]:
         return next((p for p in self.get("peers")["peers"] if other.name in (p["petname"], p["name"])), {})

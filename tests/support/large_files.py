@@ -6,7 +6,8 @@ import hashlib
 from collections.abc import Iterator
 from pathlib import Path
 
-from pkn_cli.client import ControlClient, JsonObject
+import pkn_client
+from pkn_client.transport import JsonObject
 from tests.support.harness import Node, trust_each_other, wait_for
 
 MB = 1024 * 1024
@@ -27,7 +28,7 @@ def digest_of(path: Path) -> str:
 
 
 def progress(node: Node, item: str) -> Iterator[JsonObject]:
-    client = ControlClient(node.home, start_hint="")
+    client = pkn_client.connect(node.home)
     yield from client.stream("POST", f"/v1/items/{item}/fetch", [("timeout_ms", "600000")])
 
 

@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.lookup import get
@@ -23,8 +24,8 @@ ENGLISH = "The sloe is a shrub, and its fruits can be eaten only after the first
 
 async def imported(one: Inside, path: Path) -> None:
     def run() -> dict[str, Any]:
-        client = ControlClient(one.folder, start_hint="")
-        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(path)]})
+        client = pkn_client.connect(one.folder)
+        *_, last = client.lines(IMPORT, ImportRequest(paths=(str(path),)))
         return dict(last["summary"])
 
     summary = await asyncio.to_thread(run)

@@ -8,16 +8,17 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from pknd.base.advice import in_words
 from tests.support.inside import Inside
 
 
 async def imported(home: Path, *paths: Path) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        client = ControlClient(home, start_hint="")
-        *_, last = client.stream("POST", "/v1/import", body={"paths": list(map(str, paths))})
+        client = pkn_client.connect(home)
+        *_, last = client.lines(IMPORT, ImportRequest(paths=tuple(map(str, paths))))
         return dict(last["summary"])
 
     return await asyncio.to_thread(run)

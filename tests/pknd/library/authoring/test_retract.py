@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.summaries import ListFilter
@@ -46,7 +46,7 @@ def _garden(folder: Path, notes: int) -> None:
 async def _import(one: Inside, *paths: Path) -> None:
     def run() -> None:
         body = {"paths": list(map(str, paths)), "audience": "public"}
-        *_, last = ControlClient(one.folder, start_hint="").stream("POST", "/v1/import", body=body)
+        *_, last = pkn_client.connect(one.folder).stream("POST", "/v1/import", body=body)
         assert last["summary"]["failed"] == []
 
     await asyncio.to_thread(run)

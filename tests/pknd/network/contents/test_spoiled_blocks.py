@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.work import VerifyRequest, VerifySummary
+from pkn_protocol.control.work import IMPORT, ImportRequest, VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import Cid, did_key, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
@@ -64,8 +64,8 @@ async def verified(one: Inside) -> VerifySummary:
 
 async def imported(one: Inside, path: Path) -> int:
     def run() -> int:
-        client = ControlClient(one.folder, start_hint="")
-        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(path)]})
+        client = pkn_client.connect(one.folder)
+        *_, last = client.lines(IMPORT, ImportRequest(paths=(str(path),)))
         return int(last["summary"]["imported"])
 
     return await asyncio.to_thread(run)

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -18,7 +18,7 @@ from tests.support.inside import Inside
 
 async def stream(one: Inside, route: str, **body: object) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        *_, last = ControlClient(one.folder, start_hint="").stream("POST", route, body=body)
+        *_, last = pkn_client.connect(one.folder).stream("POST", route, body=body)
         return dict(last["summary"])
 
     return await asyncio.to_thread(run)

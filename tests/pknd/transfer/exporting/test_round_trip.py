@@ -15,7 +15,7 @@ from urllib.parse import quote
 from hypothesis import Phase, example, given, settings
 from hypothesis import strategies as st
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
@@ -97,7 +97,7 @@ def _texts(draw: st.DrawFn, path: str, others: list[str]) -> str:
 
 async def stream(one: Inside, route: str, **body: object) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        *_, last = ControlClient(one.folder, start_hint="").stream("POST", route, body=body)
+        *_, last = pkn_client.connect(one.folder).stream("POST", route, body=body)
         return dict(last["summary"])
 
     return await asyncio.to_thread(run)

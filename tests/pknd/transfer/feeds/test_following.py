@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import (
     AddFeedRequest,
@@ -204,7 +204,7 @@ async def test_an_import_follows_a_list_of_feeds(tmp_path: Path, site: Site) -> 
 
     def imported(*, dry_run: bool) -> dict[str, Any]:
         body: dict[str, Any] = {"paths": [str(feeds), str(outline)], "dry_run": dry_run}
-        *_, last = ControlClient(ann.folder, start_hint="").stream("POST", "/v1/import", body=body)
+        *_, last = pkn_client.connect(ann.folder).stream("POST", "/v1/import", body=body)
         return dict(last["summary"])
 
     async with ann.running() as daemon:

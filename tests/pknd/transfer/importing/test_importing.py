@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
 from pknd.social.trust.circles import TRUSTED
@@ -40,8 +41,8 @@ def notes(tmp_path: Path) -> Path:
 
 async def import_folder(home: Path, folder: Path) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        *_, last = ControlClient(home, start_hint="").stream(
-            "POST", "/v1/import", body={"paths": [str(folder)], "audience": TRUSTED}
+        *_, last = pkn_client.connect(home).lines(
+            IMPORT, ImportRequest(paths=(str(folder),), audience=TRUSTED)
         )
         return dict(last["summary"])
 

@@ -7,8 +7,9 @@ import os
 from functools import partial
 from pathlib import Path
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.storage.store.sources.imports import KEPT, begin_import, last_import, note_imported
 from tests.support.inside import Inside
@@ -16,8 +17,8 @@ from tests.support.inside import Inside
 
 async def imported(one: Inside, *paths: Path) -> None:
     def run() -> None:
-        client = ControlClient(one.folder, start_hint="")
-        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(path) for path in paths]})
+        client = pkn_client.connect(one.folder)
+        *_, last = client.lines(IMPORT, ImportRequest(paths=tuple(map(str, paths))))
         assert last["summary"]["failed"] == []
 
     await asyncio.to_thread(run)

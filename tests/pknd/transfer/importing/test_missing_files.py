@@ -7,14 +7,15 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from pkn_cli.client import ControlClient
+import pkn_client
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.inside import Inside
 
 
 async def run_import(home: Path, *paths: Path, dry_run: bool = False) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        *_, last = ControlClient(home, start_hint="").stream(
-            "POST", "/v1/import", body={"paths": list(map(str, paths)), "dry_run": dry_run}
+        *_, last = pkn_client.connect(home).lines(
+            IMPORT, ImportRequest(paths=tuple(map(str, paths)), dry_run=dry_run)
         )
         return dict(last["summary"])
 

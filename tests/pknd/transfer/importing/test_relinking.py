@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
-from pkn_cli.client import ControlClient
+import pkn_client
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
@@ -30,8 +31,8 @@ MB = 1024 * 1024
 
 async def import_folder(home: Path, folder: Path) -> dict[str, Any]:
     def run() -> dict[str, Any]:
-        client = ControlClient(home, start_hint="")
-        *_, last = client.stream("POST", "/v1/import", body={"paths": [str(folder)], "audience": "public"})
+        client = pkn_client.connect(home)
+        *_, last = client.lines(IMPORT, ImportRequest(paths=(str(folder),), audience="public"))
         return dict(last["summary"])
 
     return await asyncio.to_thread(run)
