@@ -72,7 +72,7 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
     def ask(route: Route[Any, Any]) -> bool:
         values: dict[str, str | int]
         values = {"item": pkn.publish(f"Lift {route}").id, "person": "Bruno", "key": "max_disk", "number": 1}
-        values |= {"path": str(tmp_path / route.path.replace("/", "-")), "address": "no address"}
+        values |= {"path": str(tmp_path / route.path.replace("/", "-")), "address": "127.0.0.1:no-port"}
         needed = [
             one
             for one in (fields(route.request) if route.request else ())
