@@ -60,12 +60,10 @@ def _typed(word: str) -> str:
 
 
 def _items(app: App) -> Words:
-    from pkn_cli.client import read
     from pkn_cli.output.references import item_ref
-    from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
+    from pkn_protocol.control.summaries import ITEMS, ListFilter
 
-    reply = app.client.json(ITEMS, ListFilter(limit=_MOST_ITEMS))
-    for item in read(ItemList, reply).items:
+    for item in app.client.call(ITEMS, ListFilter(limit=_MOST_ITEMS)).items:
         yield item_ref(item.item), item.title
 
 

@@ -9,9 +9,9 @@ from importlib.metadata import version
 
 from pknd.base import log
 from pknd.base.log import LogHistory
-from pknd.base.services import Services
 from pknd.base.tasks import kept_up
 from pknd.faces.control.server import serving
+from pknd.faces.services import Services
 from pknd.faces.wiring import FacesWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import open_network

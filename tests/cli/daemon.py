@@ -109,7 +109,7 @@ class FakeDaemon:
         value = reply if isinstance(reply, dict | list) else to_json(reply)
         route = declared(method, path)[0]
         assert status >= 400 or not isinstance(route, Stream), f"{route} is a stream"
-        from_json(ErrorReply if status >= 400 else route.reply, value, strict=True)
+        from_json(ErrorReply if status >= 400 else route.reply, json.loads(json.dumps(value)), strict=True)
         self.answers[method, path] = Answer(status, json.dumps(value).encode())
 
     def stream(
@@ -117,7 +117,7 @@ class FakeDaemon:
     ) -> None:
         """Answer with lines of JSON, which the route must declare."""
         (route,) = [one for one in declared(method, path) if isinstance(one, Stream)]
-        for event in events:
+        for event in json.loads(json.dumps(events)):
             if not route.events:
                 from_json(route.reply, event, strict=True)
             elif event["event"] != "error" and is_dataclass(shape := route.events[event["event"]]):

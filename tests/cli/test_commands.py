@@ -591,7 +591,7 @@ def test_import_says_how_many_went_to_whom(
     assert result.stdout == "12 imported (2 to public, 10 to trusted), 3 unchanged, 0 failed\n"
     assert len(daemon.asked) == 1
     assert from_json(ImportRequest, daemon.body(), strict=True) == ImportRequest(
-        (f"{tmp_path}/notes",), "trusted"
+        (f"{tmp_path}/notes",), "trusted", widen=False
     )
     assert ask("import", "notes") == _imported()["summary"]
 

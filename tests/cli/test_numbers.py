@@ -80,7 +80,7 @@ def test_a_number_means_what_stood_in_that_line(shell: Shell, daemon: FakeDaemon
         "/v1/news",
         News(tuple(NewsLine(NewsReason.PUBLISHED, one, 1, False) for one in ITEMS), 2, 0, 2),
     )
-    daemon.on("POST", "/v1/news/seen", {"upto": 2})
+    daemon.on("POST", "/v1/news/seen", {"total": 0, "looked": 1})
     for lister in ("query drag", "list", "news", f"related {_FIRST}"):
         shown = shell(f"pkn {lister}; pkn show 2")
         assert re.search(r"^ ?2  bbbbbbbbbb  .*Second", shown, re.MULTILINE), shown

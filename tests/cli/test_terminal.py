@@ -15,7 +15,7 @@ from pkn_protocol.control.status import RecoveryWords
 from pkn_protocol.control.work import ImportSummary
 from tests.cli.conftest import Terminal
 from tests.cli.daemon import Answer, FakeDaemon
-from tests.cli.shapes import BEA, BEA_PERSON, DETAIL, HIT, ITEM, PUBLISHED
+from tests.cli.shapes import BEA, BEA_PERSON, DETAIL, HIT, ITEM, PUBLISHED, SUMMARY
 
 
 def test_trust_shows_name_and_words_and_asks(daemon: FakeDaemon, on_terminal: Terminal) -> None:
@@ -97,7 +97,7 @@ def test_the_secret_leaves_the_disk_only_after_a_yes(daemon: FakeDaemon, on_term
     status, shown = on_terminal("identity", "recovery-words", typed="\n")
     assert status == 1 and "alpha" in shown and "stays on this disk" in shown
     assert on_terminal("identity", "recovery-words", typed="y\n")[0] == 0
-    assert [asked.body["confirm"] for asked in daemon.asked] == [False, False, True]
+    assert [asked.body.get("confirm", False) for asked in daemon.asked] == [False, False, True]
 
 
 def test_matched_words_are_bold_on_a_terminal(daemon: FakeDaemon, on_terminal: Terminal) -> None:
@@ -118,9 +118,7 @@ def test_no_colours_where_they_are_not_wanted(
 
 
 def test_a_long_table_keeps_to_the_width_of_the_terminal(daemon: FakeDaemon, on_terminal: Terminal) -> None:
-    summary = {
-        name: value for name, value in to_json(HIT).items() if name not in ("passage", "marks", "score")
-    }
+    summary = to_json(SUMMARY)
     daemon.on("GET", "/v1/items", {"items": [{**summary, "title": "北京 long " * 40}], "cursor": None})
     shown = on_terminal("list", COLUMNS="120", NO_COLOR="1")[1]
     assert "…" in shown

@@ -17,7 +17,7 @@ from pkn_protocol.control.query import QueryResult
 from pkn_protocol.control.work import FailedFile, ImportSummary
 from tests.cli.conftest import Terminal
 from tests.cli.daemon import FakeDaemon
-from tests.cli.shapes import BEA_PERSON, DETAIL, HIT, PEER
+from tests.cli.shapes import BEA_PERSON, DETAIL, HIT, PEER, SUMMARY
 
 _WIDTHS = (60, 80, 200)
 _LONG = "A long title about the boundary layers of a golf ball, dimples included, and 北京的高楼大厦很多 too"
@@ -39,7 +39,7 @@ def test_every_table_and_text_fits(
     width: int, daemon: FakeDaemon, on_terminal: Terminal, tmp_path: Path
 ) -> None:
     tags = ("physics/fluids", "drag", "golf/balls/dimples", "北京")
-    item = {k: v for k, v in to_json(HIT).items() if k not in ("passage", "marks", "score")}
+    item = to_json(SUMMARY)
     daemon.on("GET", "/v1/items", {"items": [{**item, "title": _LONG, "tags": tags}] * 2, "cursor": None})
     peer = replace(
         PEER, name="Beatrice of the Northern Hills", trust=Trust.TRUSTED, rtt_ms=123.4, items=12345

@@ -13,7 +13,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.services import Services
+from pknd.faces.services import Services
 from pknd.social.trust.audiences import audience_label, circle_label
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment

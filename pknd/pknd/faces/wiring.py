@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pknd.base.log import LogHistory
-from pknd.base.services import Services
 from pknd.faces.review import SharingReview
+from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
 from pknd.faces.web.page import WebPage
 from pknd.library.wiring import LibraryWing

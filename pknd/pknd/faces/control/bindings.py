@@ -30,10 +30,10 @@ from pkn_protocol.control import (
     summaries,
     work,
 )
-from pknd.base.services import Services
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
+from pknd.faces.services import Services
 from pknd.formats.capture.comments import without_comments
 
 

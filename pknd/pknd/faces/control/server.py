@@ -20,12 +20,12 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.base.services import Services
 from pknd.base.system import user_id
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
 from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
 from pknd.faces.control.router import Router
+from pknd.faces.services import Services
 from pknd.storage.home import Home
 
 _SOCKET_UMASK = 0o177

@@ -18,7 +18,7 @@ from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.base.services import Services
+from pknd.faces.services import Services
 from pknd.faces.web.advice import way_on
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.words import (

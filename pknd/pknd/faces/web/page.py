@@ -14,9 +14,9 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.services import Services
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import CLOSE_SECONDS
+from pknd.faces.services import Services
 from pknd.faces.web.gate import HOST, SECRET_BYTES, Gate
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting, remove_setting

@@ -16,9 +16,10 @@ from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import did_key, parse_did_key
 from pkn_protocol.values import value_class
-from pknd.base.services import ItemsService, QueryService
 from pknd.formats.html.renderer import Renderer, as_written
 from pknd.library.authoring.saved_files import note_saved
+from pknd.library.items.service import Items
+from pknd.library.search.service import Queries
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
@@ -53,9 +54,7 @@ class Chosen:
 class FeedWriter:
     """Writer of feeds over the services that all faces use."""
 
-    def __init__(
-        self, env: Environment, people: CurrentView, items: ItemsService, queries: QueryService
-    ) -> None:
+    def __init__(self, env: Environment, people: CurrentView, items: Items, queries: Queries) -> None:
         self._env = env
         self._people = people
         self.items = items

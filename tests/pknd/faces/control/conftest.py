@@ -20,8 +20,9 @@ from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.services import PayloadContent, QueryUpdate, Services
+from pknd.base.services import PayloadContent, QueryUpdate
 from pknd.faces.control.server import serving
+from pknd.faces.services import Services
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.home import Home, open_home
 
@@ -226,7 +227,7 @@ def services(script: Script, home: Home) -> Services:
         invitations=every,
         joins=every,
         peers=every,
-        config=ConfigFile(home.config, {}),
+        config=cast(Any, ConfigFile(home.config, {})),
         log=log.LogHistory(),
         browser=every,
         lifecycle=every,

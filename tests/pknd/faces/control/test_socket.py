@@ -22,8 +22,8 @@ from pkn_protocol.control.socket_rules import (
     check_peer,
     socket_path,
 )
-from pknd.base.services import Services
 from pknd.faces.control.server import SocketUnusable, bind, serving
+from pknd.faces.services import Services
 from pknd.storage.home import Home, open_home
 from tests.pknd.faces.control.conftest import Script, Server
 

@@ -1,0 +1,192 @@
+"""The services that the socket and the page call.
+
+A Protocol stands for a class that this file may not import: one of `transfer`, or one that uses this list.
+All references come as the user typed them; services resolve them. A service refuses with `DomainError`; any
+other exception is a fault, logged and answered with 500. Iterators are closed (`aclose`) when the client goes
+away, and must end their work then.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable
+from typing import Protocol
+
+from pkn_protocol.control.exporting import (
+    BundleRequest,
+    BundleWritten,
+    ExportRequest,
+    ExportSummary,
+    SiteRequest,
+)
+from pkn_protocol.control.feeds import (
+    AddedFeeds,
+    AddFeedRequest,
+    Download,
+    DownloadRequest,
+    ExportedFeed,
+    ExportFeedRequest,
+    FeedChoice,
+    FeedList,
+    Feeds,
+    RefreshedFeeds,
+    RefreshFeedsRequest,
+    RemovedFeed,
+    ServedFeed,
+    ServedFeeds,
+)
+from pkn_protocol.control.folders import FollowedFolder, FollowedFolders, FollowRequest
+from pkn_protocol.control.review import Review, ReviewEntry
+from pkn_protocol.control.status import Alert, Status
+from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress, VerifyRequest, VerifySummary
+from pkn_protocol.values import value_class
+from pknd.base.log import LogHistory
+from pknd.base.services import PayloadContent
+from pknd.library.authoring.duplicates import DuplicateItems
+from pknd.library.authoring.remarks import Remarks
+from pknd.library.items.pages import Pages
+from pknd.library.items.service import Items
+from pknd.library.news.service import NewsFeed
+from pknd.library.search.discovering import Discovering
+from pknd.library.search.service import Queries
+from pknd.network.devices.inviting import DeviceInvitations
+from pknd.network.invitations.accepting import Joins
+from pknd.network.invitations.service import InvitationDesk
+from pknd.network.peers.service import PeerDirectory
+from pknd.social.people.circles import NamedCircles
+from pknd.social.people.default_audience import UserSettings
+from pknd.social.people.device_removal import DeviceRemoval
+from pknd.social.people.devices import Devices
+from pknd.social.people.identity import Identity
+from pknd.social.people.service import People
+
+
+class ReviewService(Protocol):
+    """Sharing that waits after an earlier state came back."""
+
+    async def review(self) -> Review: ...
+
+    async def resume(self, digest: str | None = None) -> Review:
+        """End the pause, unless the entries are others than those with this digest."""
+
+
+class StatusService(Protocol):
+    async def status(self) -> Status: ...
+
+    async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
+
+
+class WorkService(Protocol):
+    """Long works; each yields progress and, last, its summary."""
+
+    def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]: ...
+
+    def verify(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]: ...
+
+
+class FoldersService(Protocol):
+    """Folders whose changes are published."""
+
+    async def listed(self) -> FollowedFolders: ...
+
+    def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import a folder, and follow it from then on."""
+
+    async def to_review(self) -> list[ReviewEntry]: ...
+
+    async def unfollow(self, path: str) -> FollowedFolder:
+        """Stop following a folder. Returns it as it was."""
+
+
+class ExportService(Protocol):
+    """Items in formats that need no pkn. Each method yields progress and, last, its summary."""
+
+    def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]: ...
+
+    def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]: ...
+
+    def bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]: ...
+
+
+class OwnFeedsService(Protocol):
+    """Items as Atom feeds."""
+
+    def export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]: ...
+
+    async def serve(self, choice: FeedChoice) -> ServedFeed: ...
+
+    async def served(self) -> ServedFeeds: ...
+
+    async def stop(self, number: int) -> ServedFeed: ...
+
+    async def read(self, secret: str, known: str | None) -> tuple[str, bytes | None]:
+        """The mark of a served feed, and its text unless the reader has the one with the mark `known`."""
+
+    async def content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent: ...
+
+
+class FeedsService(Protocol):
+    """Feeds that the user follows. A reference is a number, an address or a part of a title."""
+
+    async def add(self, request: AddFeedRequest) -> AddedFeeds: ...
+
+    async def feeds(self) -> Feeds: ...
+
+    async def remove(self, ref: str, *, entries: bool) -> RemovedFeed: ...
+
+    def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]: ...
+
+    def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]: ...
+
+    async def exported(self) -> FeedList: ...
+
+
+class BrowserService(Protocol):
+    """The page in the browser."""
+
+    async def open(self) -> str:
+        """Serve the page, and invite one browser by the address that this returns."""
+
+    async def shut(self) -> None:
+        """End the page, and forget the browsers that were let in."""
+
+
+class Lifecycle(Protocol):
+    def stop(self) -> None:
+        """Ask the daemon to end; returns at once."""
+
+
+@value_class
+class Services:
+    """Everything the routes call."""
+
+    status: StatusService
+    review: ReviewService
+    identity: Identity
+    items: Items
+    pages: Pages
+    remarks: Remarks
+    work: WorkService
+    folders: FoldersService
+    exports: ExportService
+    query: Queries
+    discovering: Discovering
+    news: NewsFeed
+    feeds: FeedsService
+    own_feeds: OwnFeedsService
+    people: People
+    circles: NamedCircles
+    devices: Devices
+    device_removal: DeviceRemoval
+    device_invitations: DeviceInvitations
+    duplicates: DuplicateItems
+    invitations: InvitationDesk
+    joins: Joins
+    peers: PeerDirectory
+    config: UserSettings
+    log: LogHistory
+    browser: BrowserService
+    lifecycle: Lifecycle
+    old_trust: Callable[[], str | None] = lambda: None
+    """A sentence that names the user's readers while they may be out of date."""
+    problems: Callable[[], tuple[str, ...]] = tuple
+    """What the user has to know, whatever they ask for."""
