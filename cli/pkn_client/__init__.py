@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from os import PathLike, fspath
 from typing import TYPE_CHECKING
-from warnings import warn
 
 from pkn_client.errors import Error, NotRunning, Starting
 
@@ -15,14 +14,18 @@ if TYPE_CHECKING:
 __all__ = ["Error", "NotRunning", "Starting", "connect"]
 
 
-def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], None] = warn) -> Client:
+def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], None] | None = None) -> Client:
     """Return a client for the daemon of `home`, else of PKN_HOME, else of the usual home.
 
     Each call opens its own connection, so threads can share the client, and it outlasts restarts of the
-    daemon. `warn` gets problems that the daemon reports with any reply.
+    daemon. `warn` gets problems that the daemon reports with any reply; without it they are logged.
     """
     # Every command imports this package, and must not pay for loading all shapes.
+    from logging import getLogger
+
     from pkn_client.client import Client
     from pkn_client.home import home_folder
 
-    return Client(home_folder(None if home is None else fspath(home)), warn=warn)
+    return Client(
+        home_folder(None if home is None else fspath(home)), warn=warn or getLogger(__name__).warning
+    )

@@ -145,7 +145,7 @@ class Node:
     @property
     def control(self) -> Client:
         """The control API without a command, which costs a process."""
-        return pkn_client.connect(self.home, warn=print)
+        return pkn_client.connect(self.home)
 
     @property
     def id(self) -> str:
