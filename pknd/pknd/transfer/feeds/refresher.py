@@ -83,7 +83,7 @@ class Refresher:
         self._online = online
         self._chance = chance
         self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self._wake = Wakeup()
+        self.wakeup = Wakeup()
 
     @property
     def every(self) -> int:
@@ -94,10 +94,6 @@ class Refresher:
     def _keep_ms(self) -> int:
         return round(self._config.config.feed_days * 86_400_000)
 
-    def look_for_work(self) -> None:
-        """Look at the schedule again."""
-        self._wake.set()
-
     async def run(self) -> None:
         """Look at each feed when it is due, as long as the daemon runs."""
         while True:
@@ -106,7 +102,7 @@ class Refresher:
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
                 await self.look_at(due)
-            await self._wake.wait(_LOOK_AGAIN_SECONDS)
+            await self.wakeup.wait(_LOOK_AGAIN_SECONDS)
 
     async def look_at(
         self, feeds: Sequence[StoredFeed], told: Callable[[Looked], None] = lambda looked: None

@@ -125,7 +125,7 @@ async def test_entries_expire_unless_somebody_wants_them(tmp_path: Path, site: S
         await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         before = await entries_of(daemon)
         await daemon.library.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
-        daemon.transfer.refresher.look_for_work()
+        daemon.transfer.refresher.wakeup.set()
 
         async def expires() -> int | None:
             return (await daemon.library.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires
