@@ -28,7 +28,7 @@ def test_a_content_comes_back_once_and_unchanged(tmp_path: Path, name: str) -> N
 
 
 def test_room_is_bounded_and_used_again() -> None:
-    kept, note = KeptContents(room=7000), capture_markdown("word " * 1000, fallback_title="Words")
+    kept, note = KeptContents(room=20_000), capture_markdown("word " * 1000, fallback_title="Words")
     kept.put(1, note)
     kept.put(2, note)
     assert [kept.take(1), kept.take(2)] == [note, None]
