@@ -18,6 +18,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.saving import replace_file
 from pkn_client.system import terminal_name
+from pkn_protocol.amounts import count
 
 MOST_LINES = 999
 _NUMBER = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
@@ -96,7 +97,7 @@ def _numbered(home: Path, typed: str, kind: str) -> str:
             f"to get one: {_LISTER[kind]}",
         ) from None
     if int(typed) > len(ids):
-        lines = "1 line" if len(ids) == 1 else f"{len(ids)} lines"
+        lines = count(len(ids), "line")
         raise Failure("no-such-line", f"there is no line {typed}: the last list has {lines}")
     if listed != kind:
         raise Failure(

@@ -21,6 +21,7 @@ from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reporting import tell
 from pkn_cli.writing import text_from_stdin, text_given
+from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -180,7 +181,7 @@ def _count_files(folder: str) -> str:
         number += sum(not name.startswith(".") for name in names)
         if number > _MOST_COUNTED:
             return f"more than {_MOST_COUNTED} files"
-    return f"{number} file{'' if number == 1 else 's'}"
+    return count(number, "file")
 
 
 COMMAND = publish

@@ -5,23 +5,13 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from pkn_protocol.amounts import count as count
+from pkn_protocol.amounts import size as size
+
 if TYPE_CHECKING:
     from pkn_protocol.control.status import Fetching
 
-_UNITS = ("kB", "MB", "GB", "TB", "PB")
 _SPANS = (("y", 31_556_952), ("d", 86_400), ("h", 3_600), ("min", 60))
-
-
-def size(count: int) -> str:
-    """Write bytes in the decimal unit that keeps the number short: 812 B, 1.2 kB, 34 MB."""
-    if count < 1000:
-        return f"{count} B"
-    amount = float(count)
-    for unit in _UNITS:
-        amount /= 1000
-        if amount < 999.5 or unit == _UNITS[-1]:
-            break
-    return f"{amount:.1f} {unit}" if amount < 9.95 else f"{amount:.0f} {unit}"
 
 
 def span(seconds: float) -> str:
@@ -62,13 +52,8 @@ def date(time_ms: int) -> str:
         return moment(time_ms)
 
 
-def count(number: int, one: str, many: str | None = None) -> str:
-    """Write `1 item`, `2 items`."""
-    return f"{number} {one if number == 1 else many or one + 's'}"
-
-
 def fetched(fetching: Fetching | None) -> str:
     """Write `1,200 of 10,000 records`; nothing while no record is missing."""
     if fetching is None:
         return ""
-    return f"{fetching.come:,} of {fetching.known:,} record{'' if fetching.known == 1 else 's'}"
+    return f"{fetching.come:,} of {count(fetching.known, 'record')}"

@@ -100,7 +100,7 @@ def left_out_lines(ignored: Sequence[IgnoredFile], places: _Places) -> Iterator[
 
 
 def _files(number: int) -> str:
-    return f"{number:,} {'file' if number == 1 else 'files'}"
+    return count(number, "file")
 
 
 def _large(path: str) -> str | None:

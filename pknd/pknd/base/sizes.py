@@ -1,4 +1,4 @@
-"""Sizes in bytes, as they are typed and shown."""
+"""Sizes in the units of settings. `pkn_protocol.amounts` words all others."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ _UNITS = {
     "kb": 10**3, "mb": 10**6, "gb": 10**9, "tb": 10**12,
     "kib": 2**10, "mib": 2**20, "gib": 2**30, "tib": 2**40,
 }  # fmt: skip
+_BINARY_UNITS = ((2**40, "TiB"), (2**30, "GiB"), (2**20, "MiB"), (2**10, "KiB"))
 _SIZE = re.compile(r"([0-9]{1,18})(?:\.([0-9]{1,3}))?\s*([A-Za-z]{0,3})")
 
 
@@ -29,15 +30,18 @@ def parse_size(text: str) -> int:
 
 def format_size(size: int) -> str:
     """A size in the greatest binary unit that says it exactly."""
-    for unit, name in ((2**40, "TiB"), (2**30, "GiB"), (2**20, "MiB"), (2**10, "KiB")):
+    for unit, name in _BINARY_UNITS:
         if size >= unit and size % unit == 0:
             return f"{size // unit} {name}"
     return f"{size} B"
 
 
 def rounded_size(size: int) -> str:
-    """A size for a message: one decimal place."""
-    for unit, name in ((2**40, "TiB"), (2**30, "GiB"), (2**20, "MiB"), (2**10, "KiB")):
+    """Round a size that is compared with a setting.
+
+    Stored feed entries have this form too: another one would make new versions of them.
+    """
+    for unit, name in _BINARY_UNITS:
         if size >= unit:
             return f"{size / unit:.1f} {name}"
     return f"{size} B"

@@ -11,6 +11,7 @@ from aiohttp import web
 from jinja2 import Environment, PackageLoader, select_autoescape
 from multidict import MultiMapping
 
+from pkn_protocol import amounts
 from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
@@ -25,12 +26,10 @@ from pknd.faces.web.words import (
     AUDIENCES,
     KINDS,
     Speaker,
-    counted,
     day,
     few,
     listed,
     readers,
-    size,
     speaker,
     speaker_of,
     when,
@@ -134,12 +133,12 @@ class Face:
         )
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
-            "size": size,
+            "size": amounts.size,
             "day": day,
             "digest": digest,
             "listed": listed,
             "kind": lambda kind: KINDS.get(kind, kind),
-            "counted": counted,
+            "counted": amounts.count,
             "way": way_on,
             "in_words": in_words,
         }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.values import value_class
@@ -116,23 +117,6 @@ def listed(words: list[str]) -> str:
     return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} and {words[-1]}" if words else ""
 
 
-def counted(number: int, thing: str) -> str:
-    """Say how many there are: `1 note`, `12 notes`."""
-    several = f"{thing}es" if thing.endswith(("s", "sh")) else f"{thing}s"
-    return f"{number:,} {thing if number == 1 else several}"
-
-
-def size(number: int) -> str:
-    """Say how large something is, with two figures at least: `34 kB`, `2.5 MB`."""
-    value, unit = float(number), "bytes"
-    for larger in ("kB", "MB", "GB", "TB"):
-        if value < 1000:
-            break
-        value, unit = value / 1000, larger
-    shown = f"{value:.1f}" if value < 10 and unit != "bytes" else f"{value:.0f}"
-    return f"{shown.removesuffix('.0')} {unit}"
-
-
 def length(duration_ms: int) -> str:
     """`3:05` in minutes, `1:02:09` with hours."""
     minutes, seconds = divmod(round(duration_ms / 1000), 60)
@@ -144,7 +128,7 @@ def measures(item: ItemDetail) -> str:
     """How large or long a picture, a recording, a film or a PDF is; empty for others."""
     sides = f"{item.width} × {item.height}" if item.width and item.height else ""
     duration = "" if item.duration_ms is None else length(item.duration_ms)
-    pages = "" if item.pages is None else counted(item.pages, "page")
+    pages = "" if item.pages is None else amounts.count(item.pages, "page")
     return ", ".join(filter(None, (sides, duration, pages)))
 
 

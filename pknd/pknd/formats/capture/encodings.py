@@ -11,6 +11,8 @@ import codecs
 import re
 from unicodedata import category
 
+from pkn_protocol import amounts
+
 _MARKS = (
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
@@ -178,7 +180,7 @@ def _with_stray_bytes(data: bytes) -> tuple[str, str] | None:
         return None
     is_latin = all(char < "\u0250" or "\u2000" < char < "\u2200" for char in good)
     mended = _STRAY.sub(lambda stray: _mended(stray[0]) if is_latin else "\ufffd", text)
-    bytes_are = "1 byte is" if len(strays) == 1 else f"{len(strays)} bytes are"
+    bytes_are = amounts.count(len(strays), "byte is", "bytes are")
     return mended, f"{bytes_are} not UTF-8, and may show a wrong letter"
 
 

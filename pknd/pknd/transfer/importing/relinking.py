@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
+from pkn_protocol import amounts
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
@@ -68,7 +69,7 @@ def dead_links(survey: Survey, numbers: Iterable[int]) -> Iterator[FileNote]:
             named = ", ".join(f'"{href}"' for href in dead[:_NAMED_LINKS]) + (
                 ", …" if dead[_NAMED_LINKS:] else ""
             )
-            count = "1 link leads" if len(dead) == 1 else f"{len(dead)} links lead"
+            count = amounts.count(len(dead), "link leads", "links lead")
             yield FileNote(shown(one.file.path), f"{count} to no imported file: {named}")
 
 

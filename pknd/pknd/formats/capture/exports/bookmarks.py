@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator, Iterable, Sequence
 from dataclasses import dataclass
 
+from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
 from pknd.formats.capture.addresses import private_reason
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
@@ -52,7 +53,7 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: Unfolding) -> Generator[
         note.held_back = ("private", "true")
     if telling:
         out.remarks.append(
-            f"{len(telling)} {'bookmark stays' if len(telling) == 1 else 'bookmarks stay'} private:"
+            f"{amounts.count(len(telling), 'bookmark stays', 'bookmarks stay')} private:"
             " the address is in a private network, or has a password or token in it"
         )
     for url, note in found.items():

@@ -15,6 +15,7 @@ from hashlib import blake2b
 from pathlib import Path, PurePosixPath
 from typing import IO
 
+from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile
 from pkn_protocol.values import value_class
 from pknd.formats.capture.audience import readers_of
@@ -148,7 +149,7 @@ class Unfolding:
     def left_out(self, count: int, reason: str) -> None:
         """Tell the user of entries that are not imported on purpose."""
         if count:
-            self.remarks.append(f"{count} {'entry is' if count == 1 else 'entries are'} left out: {reason}")
+            self.remarks.append(f"{amounts.count(count, 'entry is', 'entries are')} left out: {reason}")
 
 
 def title_in(text: str) -> str:

@@ -9,8 +9,8 @@ from importlib.resources import files
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from pkn_protocol import amounts
 from pkn_protocol.values import value_class
-from pknd.base.sizes import format_size
 from pknd.transfer.exporting.atom import timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
 
@@ -62,7 +62,7 @@ class Pages:
             auto_reload=False,
         )
         self._templates.globals.update(site=title, tags=self._tags)
-        self._templates.filters.update(day=_day, size=format_size)
+        self._templates.filters.update(day=_day, size=amounts.size)
 
     def item(self, entry: Entry, text: str, backlinks: Sequence[Entry]) -> bytes:
         return self._page("item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks)

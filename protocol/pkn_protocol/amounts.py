@@ -1,0 +1,23 @@
+"""Sizes and counts in words, the same in the terminal, the page and the daemon's messages."""
+
+from __future__ import annotations
+
+_UNITS = ("kB", "MB", "GB", "TB", "PB")
+
+
+def size(count: int) -> str:
+    """Write bytes in the decimal unit that keeps the number short: 812 B, 1.2 kB, 34 MB."""
+    if count < 1000:
+        return f"{count} B"
+    amount = float(count)
+    for unit in _UNITS:
+        amount /= 1000
+        if amount < 999.5 or unit == _UNITS[-1]:
+            break
+    return f"{amount:.1f} {unit}" if amount < 9.95 else f"{amount:.0f} {unit}"
+
+
+def count(number: int, one: str, many: str | None = None) -> str:
+    """Write `1 item`, `1,200 items`, `2 addresses`."""
+    many = many or (f"{one}es" if one.endswith(("s", "sh")) else f"{one}s")
+    return f"{number:,} {one if number == 1 else many}"
