@@ -52,7 +52,7 @@ def state_of(db: sqlite3.Connection) -> State:
 
 
 def expected_heads(held: Sequence[Record], near: frozenset[AuthorId]) -> set[Cid]:
-    """What DESIGN says of versions, as simply as it can be said."""
+    """The rules of versions, as simply as it can be said."""
     items = [record for record in held if record.is_item]
     by_id = {record.id: record for record in items}
 
@@ -60,16 +60,25 @@ def expected_heads(held: Sequence[Record], near: frozenset[AuthorId]) -> set[Cid
         on_page = earlier.kind == later.kind == "page"
         return earlier.author == later.author or (on_page and later.author in near)
 
+    def is_by_owner(record: Record) -> bool:
+        return record.item_id in by_id and by_id[record.item_id].author == record.author
+
+    def may_replace(earlier: Record, later: Record) -> bool:
+        return may_follow(earlier, later) or (is_by_owner(later) and later.author in near)
+
     shown = [
         record
         for record in items
-        if (first := by_id.get(record.item_id)) is None or may_follow(first, record)
+        if record.item_id not in by_id
+        or any(
+            one.item_id == record.item_id and is_by_owner(one) and may_follow(one, record) for one in items
+        )
     ]
     return {
         earlier.id
         for earlier in shown
         if not any(
-            earlier.id in later.replaces and later.item_id == earlier.item_id and may_follow(earlier, later)
+            earlier.id in later.replaces and later.item_id == earlier.item_id and may_replace(earlier, later)
             for later in shown
         )
     }

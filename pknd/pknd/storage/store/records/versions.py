@@ -93,7 +93,10 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
         item
         for author in wanted ^ held
         for (item,) in db.execute(
-            "SELECT DISTINCT item FROM record WHERE kind IN ('page', 'drop') AND author = ? AND item <> id",
+            # An owner's version of any kind can replace another person's version of a page.
+            "SELECT DISTINCT item FROM record WHERE author = ? AND item <> id"  # noqa: S608
+            f" AND kind IN ({ITEM_KIND_LIST}, 'drop') AND EXISTS (SELECT 1 FROM record AS other"
+            " WHERE other.item = record.item AND +other.kind IN ('page', 'drop'))",
             (author,),
         )
     }
