@@ -33,6 +33,8 @@ def test_one_text_is_one_result_and_a_slip_of_the_pen_is_understood(tmp_path: Pa
         anna.trust(bruno)
         anna.connect(bruno)
         wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--all")) == 3)
+        # A summary alone may rank above a text.
+        wait_for("their texts", lambda: all(hit["have_payload"] for hit in anna.query("keel", "--all")))
 
         hits = anna.query("sailing", "boat", "keel")
         assert [hit["title"] for hit in hits] == ["Keels", "Bread aboard"]
@@ -123,13 +125,15 @@ async def test_a_phrase_that_only_a_text_could_show_is_marked_until_a_holder_ans
 def test_a_holder_that_has_much_to_read_is_waited_for_to_confirm_a_phrase(tmp_path: Path) -> None:
     ann, ben, cal = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cal"))
     with running(ann, ben, cal):
-        # More than is fetched unasked.
+        # More than is fetched unasked of a friend's friend.
         much = "Filler and more filler. " * 12_000
         ben.publish(f"# Tunnels\n\n{much}\nA laminar boundary layer.", "--to", "public")
         for other in (ben, cal):
             ann.connect(other)
-        trust_each_other(ann, ben, cal)
-        wait_for("the summary", lambda: ann.titles("laminar", "--local") == ["Tunnels"])
+        trust_each_other(ann, cal)
+        cal.trust(ben)
+        cal.pkn("vouch", "Ben")
+        wait_for("the summary", lambda: [hit["distance"] for hit in ann.query("laminar", "--local")] == [2])
         phrase = '"laminar boundary layer"'
         assert [hit["confirmed"] for hit in ann.query(phrase, "--local")] == [False]
         assert [hit["confirmed"] for hit in ann.query(phrase)] == [True]
