@@ -45,9 +45,11 @@ circles. A sketch lacks most of their words, and earlier releases signed none fo
 _DOCUMENTS_SHARE = 0.5
 """Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
 BACKGROUND_EVERY_S = 60.0
+FIRST_RETRY_S = 1.0
+"""A peer that passes a record on may not have its text yet. Each further pause is twice as long."""
 _GATHER_S = 0.1
 """Records often come in a row. Their texts then share a request and a transaction."""
-LOOK_AGAIN_S = 0.5
+LOOK_AGAIN_S = 0.1
 MOST_PUT_OFF_S = 30.0
 """Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
 because a peer could announce more records for ever."""
@@ -146,14 +148,19 @@ class Fetcher:
 
     async def run(self) -> None:
         """Fetch short texts in the background, as long as the daemon runs."""
+        pause, before = BACKGROUND_EVERY_S, set[Cid]()
         while True:
-            woken = await self._wake.wait(BACKGROUND_EVERY_S, gather=_GATHER_S)
+            woken = await self._wake.wait(pause, gather=_GATHER_S)
             if not woken and self._env.keys.author in self._network.authors():
                 # Another device of the user may have fetched them meanwhile.
                 self._not_had[1].clear()
             await self._records_come_first()
-            if self._links():
-                await self._background()
+            tried = await self._background() if self._links() else set()
+            if tried - before:
+                pause = FIRST_RETRY_S
+            else:
+                pause = min(2 * pause, BACKGROUND_EVERY_S) if tried else BACKGROUND_EVERY_S
+            before = tried
 
     async def _records_come_first(self) -> None:
         for _ in range(round(MOST_PUT_OFF_S / LOOK_AGAIN_S)):
@@ -249,7 +256,8 @@ class Fetcher:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
 
-    async def _background(self) -> None:
+    async def _background(self) -> set[Cid]:
+        """Try each wanted content once, and return the records that were tried."""
         view, files = self._people.view, self._env.store.files
         if files.spoiled:
             # Blocks of own items are let go only on request: perhaps no other device has them.
@@ -276,7 +284,7 @@ class Fetcher:
                 partial(_wanted_unasked, me=view.me, near=near, closest=closest, without=without)
             )
             if not listed:
-                return
+                return tried
             async with aclosing(self._fetch_listed(listed)) as steps:
                 async for done in steps:
                     tried.update(done)
