@@ -27,10 +27,12 @@ from tests.support.harness import Node, running, wait_for
 MEMORY_MIB = 150.0
 MOST_GROWTH = 1.5
 """Of a cost from one size to the next, by the growth of its job."""
+STATUS_GROWTH = 2.0
+"""From the smallest home to the largest."""
 STARTS = 5
 _MEMORY = "idle memory, MiB"
-_OF_ALL_NOTES = ("import, s", "sync, s", "status, ms")
-_OF_FEW_NOTES = ("start, s", "query, ms", "list, ms")
+_OF_ALL_NOTES = ("import, s", "sync, s")
+_OF_FEW_NOTES = ("start, s", "query, ms", "list, ms", "status, ms")
 Table = Mapping[int, Mapping[str, float]]
 
 
@@ -48,6 +50,12 @@ def run() -> list[Figure]:
     jobs = dict.fromkeys(_OF_ALL_NOTES, most / fewer) | dict.fromkeys(_OF_FEW_NOTES, 1.0)
     return [
         Figure(f"idle with {most} notes", table[most][_MEMORY], "MiB", MEMORY_MIB, details={"table": table}),
+        Figure(
+            f"status, {most} notes by {sizes[0]}",
+            table[most]["status, ms"] / table[sizes[0]]["status, ms"],
+            "×",
+            STATUS_GROWTH,
+        ),
         *(
             Figure(
                 f"{name.partition(',')[0]}, {most} notes by {fewer}",
@@ -76,7 +84,7 @@ def _measure(folder: Path, size: int) -> dict[str, float]:
         wait_until_idle(anna)
         found["query, ms"] = _ms_each(anna, lambda words: ask(client, words), asked)
         found["list, ms"] = _ms_each(anna, client.get, [ITEMS.path] * 100)
-        found["status, ms"] = _ms_each(anna, client.get, [STATUS.path] * 10)
+        found["status, ms"] = _ms_each(anna, client.get, [STATUS.path] * 200)
         idle = resident_mib(anna)
         found["sync, s"] = catch_up(anna, bruno, size).cpu_seconds
     database = (anna.home / "pkn.db").stat().st_size / 1e6

@@ -29,7 +29,6 @@ from pknd.storage.store.records.retention import (
     give_pages_back,
     halve_records,
     strangers,
-    total_bytes,
     usage,
 )
 from pknd.storage.store.records.sums import held_of
@@ -89,7 +88,7 @@ class Retention:
     async def has_room(self, size: int = 0, share: float = _FULL_SHARE) -> bool:
         """Tell whether `size` bytes that the user has not asked for fit into a share of `max_disk`."""
         full = self._max_disk() * share - size
-        fits = await self._env.store.read(total_bytes) < full or (await self._usage()).others < full
+        fits = (await self._usage()).others < full
         return fits and await self._free() > SPARE_BYTES + size
 
     async def make_room(self, size: int) -> None:
@@ -165,8 +164,6 @@ class Retention:
 
     async def _make_room(self, size: int) -> int:
         """Delete until `size` bytes more would fit; how many bytes went."""
-        if await self._env.store.read(total_bytes) + size <= self._max_disk():
-            return 0
         before = (await self._usage()).others
         surplus = before + size - self._max_disk()
         if surplus <= 0:

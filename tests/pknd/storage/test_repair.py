@@ -218,6 +218,7 @@ def test_a_volume_that_is_full_at_the_end_leaves_the_home_as_it_was(
 def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     made = {
         "own_setting",  # the other devices give it again
+        "author_total",
         "copied_text",  # the members are asked again
         *("record", "replaced", "link", "handle", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),

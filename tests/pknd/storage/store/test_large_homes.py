@@ -7,9 +7,10 @@ from collections.abc import Callable
 
 from pknd.library.search.local import admitted
 from pknd.storage.store.contents.blocks import missing_payloads
+from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.batch import Arrival, ingest_many
-from pknd.storage.store.records.lookup import Filter, current, listed, of_kind
-from pknd.storage.store.records.retention import total_bytes
+from pknd.storage.store.records.lookup import Filter, counts, current, listed, of_kind
+from pknd.storage.store.records.retention import usage
 from tests.support.people import NOW, Person
 
 
@@ -21,7 +22,9 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
         "grants": lambda: list(of_kind(db, "grant", anna.author)),
         "list": lambda: listed(db, Filter(now=NOW), limit=20),
         "missing": lambda: missing_payloads(db, {anna.author}, most_bytes=100, limit=10),
-        "room": lambda: total_bytes(db),
+        "room": lambda: usage(db, anna.author),
+        "counts": lambda: counts(db),
+        "news": lambda: count_unseen(db, now=NOW),
     }
     steps: list[None] = []
     db.set_progress_handler(lambda: steps.append(None), 1)

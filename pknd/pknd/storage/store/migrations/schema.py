@@ -27,9 +27,10 @@ from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
 from pknd.storage.store.migrations.m24_circle_links import circle_links
 from pknd.storage.store.migrations.m25_circle_work import circle_work
+from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.rows import parts, select_in
 
-SCHEMA_VERSION = 25
+SCHEMA_VERSION = 26
 """Raised with each migration, so that an older pkn refuses a newer home."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -312,3 +313,4 @@ MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
 MIGRATIONS(name="0024_circle_links")(circle_links)
 MIGRATIONS(name="0025_circle_work")(circle_work)
+MIGRATIONS(name="0026_author_totals")(author_totals)

@@ -30,8 +30,6 @@ VISIBLE = (
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
 """SQL for visible records. `filter_clauses` adds the time limits."""
-_VISIBLE_ITEM = f"record.kind IN ({ITEM_KIND_LIST}) AND {VISIBLE}"
-"""The same, since only items are heads. With the kinds SQLite can count in an index."""
 BY_NEAR = (
     "(record.author IN (SELECT author FROM near)"  # noqa: S608
     f" OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
@@ -315,20 +313,18 @@ class StoreCounts:
 
 
 def counts(db: sqlite3.Connection) -> StoreCounts:
-    records = db.execute("SELECT count(*) FROM record").fetchone()[0]
-    items = db.execute(f"SELECT count(*) FROM record WHERE {_VISIBLE_ITEM}").fetchone()[0]  # noqa: S608
-    authors = db.execute("SELECT count(DISTINCT author) FROM record").fetchone()[0]
-    return StoreCounts(records, items, authors)
+    records, authors = db.execute("SELECT coalesce(sum(records), 0), count(*) FROM author_total").fetchone()
+    return StoreCounts(records, sum(items_by_author(db).values()), authors)
 
 
 def items_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count each author's shown items."""
-    return {
-        AuthorId(author): count
-        for author, count in db.execute(
-            f"SELECT author, count(*) FROM record WHERE {_VISIBLE_ITEM} GROUP BY author"  # noqa: S608
+    return dict(
+        db.execute(
+            "SELECT author, items FROM author_total"
+            " WHERE items AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         )
-    }
+    )
 
 
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:

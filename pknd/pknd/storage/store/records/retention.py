@@ -40,13 +40,8 @@ class Stranger:
 def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
     """Measure disk usage, excluding files that are referenced in place."""
     own = bytes_of(db, me)
-    return Usage(own, max(0, total_bytes(db) - own))
-
-
-def total_bytes(db: sqlite3.Connection) -> int:
-    """Count both parts of `usage` together. Unlike them, this reads no record."""
     files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
-    return database_bytes(db) + int(files)
+    return Usage(own, max(0, database_bytes(db) + files - own))
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
@@ -59,15 +54,8 @@ def database_bytes(db: sqlite3.Connection) -> int:
 
 def bytes_of(db: sqlite3.Connection, author: AuthorId) -> int:
     """Sum the sizes of an author's records and held blocks."""
-    records = db.execute("SELECT coalesce(sum(length(block)), 0) FROM record WHERE author = ?", (author,))
-    blocks = db.execute(
-        # Subtracting the others' blocks lets SQLite scan in index order, without sorting.
-        "SELECT (SELECT total(size) FROM block WHERE place <> 2) - total(size) FROM block"
-        " WHERE place <> 2 AND rowid IN (SELECT rowid FROM block WHERE NOT EXISTS (SELECT 1 FROM block_use"
-        "  WHERE cid = block.cid AND +record IN (SELECT rowid FROM record WHERE author = ?)))",
-        (author,),
-    )
-    return int(records.fetchone()[0]) + int(blocks.fetchone()[0])
+    row = db.execute("SELECT bytes FROM author_total WHERE author = ?", (author,)).fetchone()
+    return 0 if row is None else int(row[0])
 
 
 def strangers(
