@@ -33,6 +33,8 @@ BENCHMARKS = (
     "silent_peers",
     "primitives",
     "catching_up",
+    "newcomer",
+    "team_idle",
     "index",
     "holding",
     "growth",

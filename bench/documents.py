@@ -69,10 +69,10 @@ def texts() -> tuple[str, dict[str, str]]:
     return "made", made
 
 
-def notes(count: int) -> dict[str, str]:
+def notes(count: int, *, size: int | None = None) -> dict[str, str]:
     """Make different notes from pieces of `texts`.
 
-    Lengths are log-normal: half of the notes have under 1 kB, one in twenty has over 5 kB.
+    Without a `size` in bytes, lengths are log-normal: half have under 1 kB, one in twenty has over 5 kB.
     """
     chance = random.Random(2)
     sources = [words for text in texts()[1].values() if len(words := text.split()) > _PIECE_WORDS]
@@ -84,9 +84,10 @@ def notes(count: int) -> dict[str, str]:
 
     made = {}
     for number in range(count):
-        paragraphs = max(1, round(chance.lognormvariate(math.log(4), 1.0)))
+        drawn = round(chance.lognormvariate(math.log(4), 1.0))
+        paragraphs = max(1, drawn if size is None else size // (2 * _PIECE_WORDS))
         body = "\n\n".join(piece(_PIECE_WORDS) for _ in range(paragraphs))
-        made[str(number)] = f"{piece(5)} {number}\n{body}"
+        made[str(number)] = f"{piece(5)} {number}\n{body}"[:size]
     return made
 
 
