@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from pkn_protocol import amounts
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
@@ -108,7 +109,7 @@ class Retention:
         if size + SPARE_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
-                f"it has {rounded_size(size)}; {self._volume_has(free)}",
+                f"it has {amounts.size(size)}; {self._volume_has(free)}",
                 "free some space there",
             )
         await self._make_room(size)
@@ -123,7 +124,7 @@ class Retention:
         if size + SPARE_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
-                f"this needs {rounded_size(size)}; {self._volume_has(free)}",
+                f"this needs {amounts.size(size)}; {self._volume_has(free)}",
                 "free some space there; nothing was stored",
             )
 
@@ -221,7 +222,7 @@ class Retention:
         return done
 
     def _volume_has(self, free: int) -> str:
-        return f"the volume of {self._env.home} has {rounded_size(free)} left"
+        return f"the volume of {self._env.home} has {amounts.size(free)} left"
 
     async def _usage(self) -> Usage:
         return await self._env.store.read(lambda db: usage(db, self._env.keys.author))

@@ -181,7 +181,7 @@ async def test_what_can_never_fit_is_refused_with_both_figures(kept: Kept) -> No
     with pytest.raises(DomainError, match=r"32\.0 MiB.*16\.0 MiB") as error:
         await kept.retention.make_room(32 * 2**20)
     assert error.value.code == ErrorCode.NO_ROOM
-    with pytest.raises(DomainError, match=r"8192\.0 TiB; the volume of .* has .* left"):
+    with pytest.raises(DomainError, match=r"9\.0 PB; the volume of .* has .* left"):
         kept.retention.check_own(2**53)
 
 
