@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from tests.support.inside import Inside, until
@@ -25,7 +27,8 @@ def holdings(person: Inside) -> set[tuple[object, ...]]:
         person,
         "SELECT kind, id, head FROM record WHERE kind <> 'recovery' UNION SELECT 'block', cid, 0 FROM block"
         " UNION SELECT 'device', device, 0 FROM device UNION SELECT 'key', tag, 0 FROM epoch"
-        " UNION SELECT 'peer', device, 0 FROM peer",
+        " UNION SELECT 'peer', device, 0 FROM peer"
+        " UNION SELECT 'news', record, 0 FROM news UNION SELECT 'import', item, 0 FROM import_item",
     )
 
 
@@ -100,9 +103,32 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
     async with anna.running() as a:
         for audience in ("private", "trusted", "public"):
             await note(anna, audience, audience)
+        (path := tmp_path / "kale.md").write_text("# Kale\n")
+        _ = [step async for step in a.transfer.work.import_paths(ImportRequest((str(path),)))]
         await a.network.invitations.invite(InviteRequest())
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY
             await a.network.invitations.invite(InviteRequest())
             assert [one.state for one in (await a.network.invitations.invitations()).invitations] == states
     await expect_nothing_lost(anna)
+
+
+@pytest.mark.parametrize("days", [31, 366])
+async def test_a_full_disk_first_loses_contents_that_can_be_fetched_again(tmp_path: Path, days: int) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as a:
+        for friend in (Inside("Xenia", tmp_path), Inside("Bruno", tmp_path)):
+            (path := tmp_path / friend.name).with_suffix(".bin").write_bytes(os.urandom(9 * 2**20))
+            async with friend.running() as other:
+                await befriend(anna, friend)
+                item = await other.library.items.publish(
+                    PublishRequest(path=f"{path}.bin", title=friend.name)
+                )
+                await until("the file", lambda name=friend.name: name in titles(anna))  # type: ignore[misc]
+                _ = [step async for step in a.library.items.fetch(item.id, timeout_s=30)]
+        await a.social.people.untrust("Xenia")
+        await anna.config.set("max_disk", "16MiB")
+        await keep_up(anna, days)
+        whole = rows(anna, "SELECT author FROM payload JOIN record ON record.rowid = record WHERE complete")
+        assert whole == {(one,) for one in a.social.people.view.former}
+        assert titles(anna) == {"Xenia", "Bruno"}

@@ -169,7 +169,8 @@ class Retention:
         surplus = before + size - self._max_disk()
         if surplus <= 0:
             return 0
-        me, distances = self._env.keys.author, self._distances()
+        # Contents of former colleagues and friends go last: their authors no longer give them out.
+        me, distances = self._env.keys.author, self._distances() | dict.fromkeys(self._people.view.former, 0)
         for _ in range(_MOST_BATCHES):
             freed = await self._env.store.write(
                 partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH)
