@@ -57,7 +57,21 @@ def check_record(written: bytes) -> None:
 
 
 def written(message: m.Message) -> bytes:
-    requests = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
+    requests = (
+        m.Ping,
+        m.Fetch,
+        m.Have,
+        m.Get,
+        m.Ask,
+        m.Join,
+        m.Seat,
+        m.Changed,
+        m.Pull,
+        m.Introduce,
+        m.Meet,
+        m.Relay,
+        m.Come,
+    )
     request = 3 if isinstance(message, requests) else None
     reply = (
         3

@@ -49,6 +49,7 @@ from pkn_protocol.records.targets import ITSELF, NOWHERE, link_key, pack_targets
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from tests.vectors import (
+    admins,
     channel,
     connection,
     devices,
@@ -408,6 +409,7 @@ def files() -> dict[str, Any]:
         "devices.json": devices.files(),
         "recovery.json": recovery.files(),
         "removal.json": removal.files(),
+        "admins.json": admins.files(),
         "keeping.json": keeping.files(),
         "relayed.json": relayed.files(),
         "reconciliation.json": reconciliation.files(),

@@ -12,13 +12,14 @@ from pkn_protocol.channel.families.reach import REACH
 from pkn_protocol.channel.families.records import RECORDS
 from pkn_protocol.channel.families.search import SEARCH
 from pkn_protocol.channel.families.table import COUNT, LARGEST_MESSAGE, Row, Stage
+from pkn_protocol.channel.families.teams import TEAMS
 from pkn_protocol.channel.families.wants import WANTS
 from pkn_protocol.records.cbor import BadEncoding, decode, encode
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.limits import KIND_BYTES
 
 __all__ = ["LARGEST_MESSAGE", "Stage", "decode_message", "encode_message"]
-_ALL = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *REACH)
+_ALL = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH)
 _TYPES: dict[str, Row] = dict(_ALL)
 _NAMES: dict[type, str] = {row.kind: name for name, row in _ALL}
 

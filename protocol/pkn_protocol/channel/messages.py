@@ -464,10 +464,36 @@ class Join:
 
 @value_class
 class Seat:
-    """A request to the owner of a named circle: the sender leaves it, or is `back` after leaving."""
+    """A request to an admin of a named circle: the sender leaves it, or is `back` after leaving."""
 
     circle: str
     back: bool = False
+
+
+@value_class
+class Changed:
+    """A request to pull a circle's changes from the sender. An empty `Changes` says that this is done."""
+
+    circle: str
+
+
+@value_class
+class Pull:
+    """A request for a circle's changes beyond `ids`, and for its keys beside those with the `tags`."""
+
+    circle: str
+    ids: tuple[Cid, ...] = ()
+    tags: tuple[bytes, ...] = ()
+
+
+@value_class
+class Changes:
+    """The reply to `Pull`. `keys` are sealed boxes by change. `member`: the sender counts the receiver in."""
+
+    blocks: tuple[bytes, ...] = ()
+    keys: tuple[tuple[Cid, bytes], ...] = ()
+    member: bool = False
+    more: bool = False
 
 
 @value_class
@@ -627,6 +653,9 @@ Message: TypeAlias = (
     | Join
     | Joined
     | Seat
+    | Changed
+    | Pull
+    | Changes
     | Seek
     | Present
     | Introduce

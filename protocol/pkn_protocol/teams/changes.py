@@ -1,0 +1,270 @@
+"""The records of kind `change`: reading, signing and verifying (SPEC, Several admins, Changes)."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Sequence
+from hashlib import blake2b
+from typing import TypeAlias
+
+from pkn_protocol.records.bodies import KEY_BYTES, TAG_BYTES
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.codec import decode_record, sign_record, verify_record
+from pkn_protocol.records.fields import BadField, Fields
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
+from pkn_protocol.records.limits import AUDIENCE_BYTES, KIND_BYTES, TIME_MOST
+from pkn_protocol.records.model import Device, DeviceRetraction, Record, Unknown
+from pkn_protocol.records.rosters import (
+    MEMBER_NAME_BYTES,
+    MOST_EPOCHS,
+    is_circle_name,
+    member_name,
+    name_in,
+    named_circle,
+)
+from pkn_protocol.records.signing import SigningKey
+from pkn_protocol.values import value_class
+
+KIND = "change"
+CHANGE_BYTES = 2048
+"""Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
+RETRACTION_BYTES = 768
+"""A device retraction without a list has less than half of it."""
+
+
+@value_class
+class Add:
+    """A seat. Without the `past` it reads the rosters' epochs from the number `first` on, if that is given.
+
+    `continues` is the audience of an older circle, and counts in a first change alone.
+    """
+
+    person: AuthorId
+    name: str = ""
+    admin: bool = False
+    past: bool = True
+    first: int | None = None
+    continues: str | None = None
+
+
+@value_class
+class Remove:
+    """The end of a person's seats. `quit`: they asked for it."""
+
+    person: AuthorId
+    quit: bool = False
+
+
+@value_class
+class Key:
+    """A new epoch, named by the `secret_hash` of its secret."""
+
+    hash: bytes
+
+
+@value_class
+class Link:
+    """The public key of a link, which admits `until` a time in ms since 1970. 0 ends the link."""
+
+    key: bytes
+    until: int
+
+
+@value_class
+class Lost:
+    """A removed device. If `final`, its person says that the device's unknown changes are void."""
+
+    retraction: Record
+    final: bool = False
+
+    @property
+    def device(self) -> tuple[AuthorId, DeviceId]:
+        """Raises BadField if the record removes no device."""
+        record = self.retraction
+        if not isinstance(record.body, DeviceRetraction) or record.audience or not record.understood:
+            raise BadField("retraction: a public retraction of a device is expected")
+        return record.author, record.body.device
+
+
+@value_class
+class OldEpoch:
+    """An epoch from the time of the rosters."""
+
+    tag: bytes
+    number: int
+
+
+@value_class
+class Former:
+    """A former member from the time of the rosters."""
+
+    person: AuthorId
+    name: str = ""
+    quit: bool = False
+    past: bool = False
+
+
+@value_class
+class Merge:
+    """A change that only joins its parents. Acts of later programs are read as this."""
+
+
+Act: TypeAlias = Add | Remove | Key | Link | Lost | OldEpoch | Former | Merge
+
+
+@value_class
+class Change:
+    """A change of the circle with this audience. `seat` entitles its author; a first change has none."""
+
+    id: Cid
+    circle: str
+    author: AuthorId
+    by: DeviceId
+    time: int
+    parents: tuple[Cid, ...]
+    seat: Cid | None
+    act: Act
+    block: bytes
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+
+def secret_hash(secret: bytes) -> bytes:
+    return blake2b(secret, digest_size=KEY_BYTES, person=b"pkn team secret1").digest()
+
+
+def epoch_key(secret: bytes, change: Cid) -> EpochKey:
+    """Derive the key of a `key` change. No other change can stand for the same epoch."""
+    return EpochKey(blake2b(change, digest_size=KEY_BYTES, key=secret, person=b"pkn team epoch 1").digest())
+
+
+def sign_change(
+    act: Act,
+    *,
+    circle: str,
+    author: AuthorId,
+    key: SigningKey,
+    time: int,
+    seat: Cid | None = None,
+    parents: Sequence[Cid] = (),
+) -> Change:
+    """Sign a change. Raises RecordError if a peer could not read it."""
+    fields = {**_fields(act), "seat": None if seat is None else CidLink(seat)}
+    record = sign_record(
+        author=author,
+        key=key,
+        time=time,
+        kind=KIND,
+        body=Unknown(),
+        audience=circle,
+        replaces=tuple(parents),
+        extra={name: value for name, value in fields.items() if value is not None},
+    )
+    return read_change(record)
+
+
+def read_change(record: Record) -> Change:
+    """Read a change without verifying it. Raises RecordError, BadEncoding."""
+    circle = record.audience or ""
+    name = name_in(circle) or ""
+    if record.kind != KIND or not record.understood or not is_circle_name(name):
+        raise BadField("a change of a named circle is expected")
+    if len(record.block) > CHANGE_BYTES:
+        raise BadField(f"{len(record.block)} bytes; a change has at most {CHANGE_BYTES}")
+    fields = Fields(record.extra)
+    seat, act = fields.optional_record("seat"), _act(fields)
+    if seat is None:
+        founds = isinstance(act, Add) and act.admin and act.person == record.author
+        if not founds or record.replaces or named_circle(record.author, name) != circle:
+            raise BadField("seat: only the founder's first change has none")
+    if isinstance(act, Lost):
+        person, device = act.device
+        if (person, device) == (record.author, record.by) or (act.final and person != record.author):
+            raise BadField("retraction: this device cannot say that")
+    return Change(
+        record.id, circle, record.author, record.by, record.time, record.replaces, seat, act, record.block
+    )
+
+
+def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict[Change, bytes]:
+    """Verify the changes that are not held. Return each with its `device` record, which stands before it.
+
+    Raises:
+        RecordError, BadEncoding: a block is neither, or is not valid.
+    """
+    devices: dict[tuple[AuthorId, DeviceId], bytes] = {}
+    found = {}
+    for block in dict.fromkeys(blocks):
+        if dag_cbor_cid(block) in held:
+            continue
+        record = decode_record(block)
+        verify_record(record)
+        if isinstance(record.body, Device) and record.understood and len(block) <= CHANGE_BYTES:
+            devices[record.author, record.body.device] = block
+            continue
+        change = read_change(record)
+        if (change.author, change.by) not in devices:
+            raise BadField("by: the record of this device is missing")
+        if isinstance(change.act, Lost):
+            verify_record(change.act.retraction)
+        found[change] = devices[change.author, change.by]
+    return found
+
+
+def _act(f: Fields) -> Act:
+    act: Act = Merge()
+    match f.text("act", KIND_BYTES):
+        case "add":
+            first = f.optional_integer("first", 0, MOST_EPOCHS)
+            continues = f.optional_text("continues", AUDIENCE_BYTES)
+            act = Add(_person(f), _name(f), f.flag("admin"), f.flag("past"), first, continues)
+        case "remove":
+            act = Remove(_person(f), f.flag("quit"))
+        case "key":
+            act = Key(f.bytes("hash", KEY_BYTES))
+        case "link":
+            act = Link(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
+        case "lost":
+            act = Lost(decode_record(f.bytes("retraction", 1, RETRACTION_BYTES)), f.flag("final"))
+        case "epoch":
+            act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MOST_EPOCHS))
+        case "former":
+            act = Former(_person(f), _name(f), f.flag("quit"), f.flag("past"))
+    return act
+
+
+def _person(f: Fields) -> AuthorId:
+    return AuthorId(f.bytes("person", KEY_BYTES))
+
+
+def _name(f: Fields) -> str:
+    # Printable characters differ among versions of Unicode, so a name must not decide on validity.
+    return member_name(f.text("name", MEMBER_NAME_BYTES, least=0))
+
+
+def _fields(act: Act) -> dict[str, Value | None]:
+    fields: dict[str, Value | None] = {"act": "merge"}
+    match act:
+        case Add(person, name, admin, past, first, continues):
+            fields = {"act": "add", "person": person, "name": member_name(name), "admin": admin, "past": past}
+            fields |= {"first": first, "continues": continues}
+        case Remove(person, quits):
+            fields = {"act": "remove", "person": person, "quit": quits}
+        case Key(hashed):
+            fields = {"act": "key", "hash": hashed}
+        case Link(key, until):
+            fields = {"act": "link", "key": key, "until": until}
+        case Lost(retraction, final):
+            fields = {"act": "lost", "retraction": retraction.block, "final": final}
+        case OldEpoch(tag, number):
+            fields = {"act": "epoch", "tag": tag, "number": number}
+        case Former(person, name, quits, past):
+            fields = {
+                "act": "former",
+                "person": person,
+                "name": member_name(name),
+                "quit": quits,
+                "past": past,
+            }
+    return fields

@@ -1,0 +1,294 @@
+"""The changes of one circle, and the seats that they leave (SPEC, Several admins, Rules).
+
+A dead seat stays dead. So each change only sets marks, and any order of arrival gives the same ones.
+A set of changes is an integer with one bit for each, by its place in the order of arrival.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from copy import copy
+from typing import TypeVar
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.signing import SigningKey
+from pkn_protocol.teams.changes import (
+    Act,
+    Add,
+    Change,
+    Former,
+    Key,
+    Link,
+    Lost,
+    Merge,
+    OldEpoch,
+    Remove,
+    sign_change,
+)
+
+A = TypeVar("A", bound=Act)
+K = TypeVar("K")
+
+MOST_PEOPLE = 500
+"""An admin adds nobody beyond them. Each epoch costs a proof on every connection."""
+MOST_CHANGES = 20_000
+"""Decades of a full circle. The sets of what each change knows then take 27 MB."""
+MOST_BROUGHT = 256
+"""Own changes that a plain member may bring, so that one alone cannot fill the log."""
+MOST_NAMED = 64
+"""Ids by which a peer says what it holds."""
+
+
+class NotEntitled(ValueError):
+    """A change that its author may not make, or for which the log has no room."""
+
+
+class ChangeLog:
+    """An immutable set of valid changes, with all that they know. `changes` has parents first."""
+
+    def __init__(self, circle: str) -> None:
+        self.circle = circle
+        self.changes: list[Change] = []
+        self.heads: set[Cid] = set()
+        self.lost: set[tuple[AuthorId, DeviceId]] = set()
+        self._places: dict[Cid, int] = {}
+        self._knows: list[int] = []
+        self._acts: dict[type, int] = {}
+        self._seats: dict[AuthorId, int] = {}
+        self._removals: dict[AuthorId, int] = {}
+        self._losses: dict[tuple[AuthorId, DeviceId], int] = {}
+        self._voidable: dict[int | tuple[AuthorId, DeviceId], int] = {}
+        """The changes that can become void, by the place of their seat and by their device."""
+        self._ended: dict[int, int] = {}
+        self._void: dict[int, int] = {}
+        """Both have the place of the first removal or loss that caused the mark."""
+        self._admin_seats = 0
+        self._final_losses = 0
+        self._ending_keys = 0
+        self._ending_links = 0
+
+    def __contains__(self, change: object) -> bool:
+        return change in self._places
+
+    def __getitem__(self, change: Cid) -> Change:
+        return self.changes[self._places[change]]
+
+    def extended(self, changes: Iterable[Change]) -> ChangeLog:
+        """Add verified changes in any order. Invalid ones, and those with a missing parent, are left out."""
+        log = ChangeLog(self.circle)
+        vars(log).update({name: copy(value) for name, value in vars(self).items()})
+        ready = deque(changes)
+        waiting: dict[Cid, list[Change]] = {}
+        while ready:
+            change = ready.popleft()
+            if missing := next((one for one in change.parents if one not in log), None):
+                waiting.setdefault(missing, []).append(change)
+            elif log._append(change):
+                ready.extend(waiting.pop(change.id, ()))
+        return log if len(log.changes) > len(self.changes) else self
+
+    def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
+        """Add the changes of a peer who is a member without them or with them (rule 7)."""
+        log = self.extended(changes)
+        if log is self or (sender, device) in log.lost or not (self.seats(sender) or log.seats(sender)):
+            return self
+        own = [one for one in log.changes if one.author == sender]
+        is_flood = len(own) > MOST_BROUGHT and own[-1].id not in self
+        return self if is_flood and not log._seats[sender] & log._admin_seats else log
+
+    def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
+        """Add an own change that knows all others, after the merges that this takes. Raises NotEntitled."""
+        seats = sorted(self.seats(author), key=lambda seat: not seat[1].admin)
+        if self.changes and not seats:
+            raise NotEntitled("the author is no member")
+        log, seat = self, seats[0][0].id if seats else None
+        while True:
+            is_last, parents = len(log.heads) <= REPLACES, sorted(log.heads)
+            if seat is not None and not is_last:
+                parents = list(dict.fromkeys([seat, *parents]))[:REPLACES]
+            change = sign_change(
+                act if is_last else Merge(),
+                circle=self.circle,
+                author=author,
+                key=key,
+                time=time,
+                seat=seat,
+                parents=parents,
+            )
+            log = log.extended([change])
+            if change.id not in log:
+                raise NotEntitled("the change is not valid")
+            if is_last:
+                return log
+
+    def acts(self, kind: type[A]) -> list[tuple[Change, A]]:
+        """List the changes of one act, void ones too."""
+        return self._listed(self._acts.get(kind, 0), kind)
+
+    def all_seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
+        """List the seats that a person has or had."""
+        return self._listed(self._seats.get(person, 0), Add)
+
+    def seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
+        """List the seats that make a person a member (rule 4)."""
+        return [seat for seat in self.all_seats(person) if self.cause(seat[0].id) is None]
+
+    def removals(self, person: AuthorId) -> list[tuple[Change, Remove]]:
+        return self._listed(self._removals.get(person, 0), Remove)
+
+    def cause(self, seat: Cid) -> Cid | None:
+        """Return a change that ended a seat or made it void."""
+        place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
+        return None if place is None else self.changes[place].id
+
+    def is_void(self, change: Cid) -> bool:
+        return self._places[change] in self._void
+
+    def has_ended(self, seat: Cid) -> bool:
+        return self._places[seat] in self._ended
+
+    def knows(self, change: Cid, other: Cid) -> bool:
+        return bool(self._knows[self._places[change]] >> self._places[other] & 1)
+
+    def order(self, change: Cid) -> tuple[int, Cid]:
+        """Rank a change, alike on all machines and above all that it knows."""
+        return self._knows[self._places[change]].bit_count(), change
+
+    def may_write_under(self, key: Cid) -> bool:
+        """Tell whether only the present members can have a key, and all of them may (rule 5)."""
+        change = self[key]
+        is_fresh = not self._ending_keys & ~self._knows[self._places[key]]
+        return is_fresh and bool(self.seats(change.author)) and (change.author, change.by) not in self.lost
+
+    def may_read(self, person: AuthorId, key: Cid) -> bool:
+        """Tell whether a person gets the key of a `key` or `epoch` change (rule 6)."""
+        return any(self.entitles(seat.id, key) for seat, _ in self.seats(person))
+
+    def entitles(self, seat: Cid, key: Cid) -> bool:
+        """Tell whether a seat, while it lives, reads under a key."""
+        add, act = self[seat].act, self[key].act
+        if not isinstance(add, Add):
+            return False
+        if isinstance(act, OldEpoch):
+            return add.past or (add.first is not None and add.first <= act.number)
+        return add.past or self.knows(key, seat)
+
+    def is_suspended(self, link: Cid) -> bool:
+        """Tell whether a person who is no longer welcome may have a link's text."""
+        return self.is_void(link) or bool(self._ending_links & ~self._knows[self._places[link]])
+
+    def summary(self) -> tuple[Cid, ...]:
+        """Name the heads, and ever older changes for a peer that lacks the heads."""
+        older = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
+        return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MOST_NAMED]
+
+    def heads_for(self, person: AuthorId) -> frozenset[Cid]:
+        """Return the newest changes for a person: all for a member, else those that put them out."""
+        if self.seats(person):
+            return frozenset(self.heads)
+        return frozenset(filter(None, (self.cause(seat.id) for seat, _ in self.all_seats(person))))
+
+    def between(self, held: Iterable[Cid], heads: Iterable[Cid]) -> list[Change]:
+        """List the changes up to `heads` that a holder of others may lack, parents first."""
+        return [self.changes[place] for place in _bits(self._closure(heads) & ~self._closure(held))]
+
+    def _listed(self, places: int, kind: type[A]) -> list[tuple[Change, A]]:
+        changes = (self.changes[place] for place in _bits(places))
+        return [(change, change.act) for change in changes if isinstance(change.act, kind)]
+
+    def _closure(self, changes: Iterable[Cid]) -> int:
+        found = 0
+        for change in changes:
+            if (place := self._places.get(change)) is not None:
+                found |= self._knows[place] | 1 << place
+        return found
+
+    def _append(self, change: Change) -> bool:
+        place, knows = len(self.changes), self._closure(change.parents)
+        if change.id in self or place >= MOST_CHANGES or not self._is_valid(change, knows):
+            return False
+        self.changes.append(change)
+        self._places[change.id] = place
+        self._knows.append(knows)
+        self.heads.difference_update(change.parents)
+        self.heads.add(change.id)
+        act = change.act
+        _include(self._acts, type(act), place)
+        if isinstance(act, Add | Link | OldEpoch | Former):
+            self._note_voidable(change, place)
+        if isinstance(act, Add):
+            self._note_seat(act, place)
+        elif isinstance(act, Remove):
+            self._note_removal(act, place)
+        elif isinstance(act, Lost):
+            self._note_loss(act, place)
+        return True
+
+    def _is_valid(self, change: Change, knows: int) -> bool:
+        if change.circle != self.circle or self._losses.get((change.author, change.by), 0) & knows:
+            return False
+        if change.seat is None:
+            return True
+        seat, act = self._places.get(change.seat), change.act
+        if seat is None or not (self._seats.get(change.author, 0) & knows) >> seat & 1:
+            return False
+        if self._removals.get(change.author, 0) & knows & ~self._knows[seat]:
+            return False
+        is_for_members = isinstance(act, Key | Lost | Merge) or act == Remove(change.author, quit=True)
+        return is_for_members or bool(self._admin_seats >> seat & 1)
+
+    def _note_voidable(self, change: Change, place: int) -> None:
+        """No held removal or loss can know a change that arrives after it."""
+        _include(self._voidable, (change.author, change.by), place)
+        for loss in _bits(self._losses.get((change.author, change.by), 0) & self._final_losses):
+            self._void.setdefault(place, loss)
+        if change.seat is not None:
+            _include(self._voidable, self._places[change.seat], place)
+            if (cause := self.cause(change.seat)) is not None:
+                self._void.setdefault(place, self._places[cause])
+
+    def _note_seat(self, add: Add, place: int) -> None:
+        _include(self._seats, add.person, place)
+        self._admin_seats |= add.admin << place
+        self._ending_keys |= (not add.past) << place
+        for removal in _bits(self._removals.get(add.person, 0) & ~self._knows[place]):
+            self._ended.setdefault(place, removal)
+
+    def _note_removal(self, removal: Remove, place: int) -> None:
+        _include(self._removals, removal.person, place)
+        self._ending_keys |= 1 << place
+        self._ending_links |= (not removal.quit) << place
+        for seat in _bits(self._seats.get(removal.person, 0)):
+            self._ended.setdefault(seat, place)
+            self._make_void(self._voidable.get(seat, 0), place)
+
+    def _note_loss(self, loss: Lost, place: int) -> None:
+        self.lost.add(loss.device)
+        _include(self._losses, loss.device, place)
+        self._ending_keys |= 1 << place
+        if self._seats.get(loss.retraction.author, 0) & self._admin_seats & self._knows[place]:
+            self._ending_links |= 1 << place
+        if loss.final:
+            self._final_losses |= 1 << place
+            self._make_void(self._voidable.get(loss.device, 0), place)
+
+    def _make_void(self, changes: int, cause: int) -> None:
+        """Mark those that the cause does not know, and all that were made under them."""
+        due = list(_bits(changes & ~self._knows[cause]))
+        while due:
+            if (place := due.pop()) not in self._void:
+                self._void[place] = cause
+                due += _bits(self._voidable.get(place, 0))
+
+
+def _include(sets: dict[K, int], key: K, place: int) -> None:
+    sets[key] = sets.get(key, 0) | 1 << place
+
+
+def _bits(places: int) -> Iterator[int]:
+    while places:
+        lowest = places & -places
+        yield lowest.bit_length() - 1
+        places ^= lowest

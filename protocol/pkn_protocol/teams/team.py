@@ -1,0 +1,156 @@
+"""A circle as its changes make it: people, names, links, and the epochs whose keys are held."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TypeAlias
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.rosters import NamedCircle, name_in
+from pkn_protocol.teams.changes import Add, Former, Key, Link
+from pkn_protocol.teams.log import ChangeLog
+
+
+@dataclass(frozen=True)
+class Team:
+    """The counterpart of `NamedCircle`. `epochs` has the change of each held key, by the epoch's tag."""
+
+    log: ChangeLog
+    epochs: Mapping[bytes, Cid]
+
+    @property
+    def id(self) -> str:
+        """The `audience` of the circle's records."""
+        return self.log.circle
+
+    @property
+    def name(self) -> str:
+        return name_in(self.id) or ""
+
+    @property
+    def owner(self) -> AuthorId:
+        """The founder, who has no special right and may have left."""
+        return self.log.changes[0].author
+
+    @cached_property
+    def people(self) -> frozenset[AuthorId]:
+        return frozenset(add.person for seat, add in self.log.acts(Add) if self.log.cause(seat.id) is None)
+
+    @cached_property
+    def members(self) -> frozenset[AuthorId]:
+        """The people beside the founder."""
+        return self.people - {self.owner}
+
+    @cached_property
+    def admins(self) -> frozenset[AuthorId]:
+        return frozenset(one for one in self.removers if any(add.admin for _, add in self.log.seats(one)))
+
+    @cached_property
+    def removers(self) -> frozenset[AuthorId]:
+        """The people who are or were admins."""
+        return frozenset(
+            add.person for seat, add in self.log.acts(Add) if add.admin and not self.log.is_void(seat.id)
+        )
+
+    @cached_property
+    def former(self) -> frozenset[AuthorId]:
+        return frozenset(act.person for _, act in self._mentions) - self.people
+
+    @cached_property
+    def voided(self) -> frozenset[AuthorId]:
+        """The people who are out only because the admin or device that added them was removed meanwhile."""
+        return (
+            frozenset(add.person for seat, add in self.log.acts(Add) if not self.log.has_ended(seat.id))
+            - self.people
+        )
+
+    @cached_property
+    def names(self) -> Mapping[AuthorId, str]:
+        """The names in the circle, those of former members too."""
+        return {act.person: act.name for _, act in self._mentions if act.name}
+
+    @cached_property
+    def leavers(self) -> Mapping[AuthorId, bool]:
+        """The plain members who left by themselves and may come back, and whether they had the past."""
+        log, out = self.log, self.former - self.removers
+        return {
+            act.person: act.past
+            for change, act in self._mentions
+            if act.person in out
+            and not log.is_void(change)
+            and (isinstance(act, Add) or act.quit)
+            and all(how.quit or log.knows(change, removal.id) for removal, how in log.removals(act.person))
+        }
+
+    @cached_property
+    def links(self) -> Mapping[bytes, tuple[int, bool]]:
+        """The earliest end of each link, and whether it is suspended, by its public key."""
+        found: dict[bytes, tuple[int, bool]] = {}
+        for change, link in self.log.acts(Link):
+            until, suspended = found.get(link.key, (link.until, False))
+            found[link.key] = min(until, link.until), suspended or self.log.is_suspended(change.id)
+        return found
+
+    @cached_property
+    def writing_tag(self) -> bytes | None:
+        """The epoch to write under; None if the next writer has to make one."""
+        keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
+        return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
+
+    def link_state(self, key: bytes, now: int) -> JoinState:
+        """Judge a link at a time in ms since 1970."""
+        until, suspended = self.links.get(key, (0, False))
+        if until <= now:
+            return JoinState.EXPIRED if until else JoinState.UNKNOWN
+        return JoinState.SUSPENDED if suspended else JoinState.ADMITTED
+
+    def open_links(self, now: int) -> list[bytes]:
+        return [key for key in self.links if self.link_state(key, now) is JoinState.ADMITTED]
+
+    def has_past(self, person: AuthorId) -> bool:
+        return any(add.past for _, add in self.log.seats(person))
+
+    def readable_by(self, person: AuthorId) -> list[bytes]:
+        """List the tags of the held epochs whose keys a person may have."""
+        seats = [seat.id for seat, _ in self.log.seats(person)]
+        return [tag for tag, key in self.epochs.items() if any(self.log.entitles(one, key) for one in seats)]
+
+    def ever_readable_by(self, person: AuthorId) -> set[bytes]:
+        """Find the tags of the held epochs whose keys a person may have got, also before a removal."""
+        log = self.log
+        seats = [(seat.id, log.cause(seat.id)) for seat, _ in log.all_seats(person)]
+        return {
+            tag
+            for seat, end in seats
+            for tag, key in self.epochs.items()
+            if log.entitles(seat, key) and (end is None or not log.knows(key, end))
+        }
+
+    def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:
+        """Find the members who owe their seat, or being an admin, to some changes alone."""
+        tainted = set(changes)
+        for seat, _ in self.log.acts(Add):
+            if seat.seat in tainted:
+                tainted.add(seat.id)
+        return {
+            one
+            for one in self.people
+            if all(
+                seat.id in tainted for seat, add in self.log.seats(one) if add.admin or one not in self.admins
+            )
+        }
+
+    @cached_property
+    def _mentions(self) -> list[tuple[Cid, Add | Former]]:
+        """The changes that name people; the one that counts most is last."""
+        log = self.log
+        found: list[tuple[Cid, Add | Former]] = [(one.id, act) for one, act in log.acts(Add)]
+        found += [(one.id, act) for one, act in log.acts(Former) if not log.is_void(one.id)]
+        return sorted(found, key=lambda one: (not log.is_void(one[0]), log.order(one[0])))
+
+
+AnyCircle: TypeAlias = NamedCircle | Team
+"""A named circle, whether a roster or changes say who is in it."""
