@@ -41,7 +41,7 @@ from mutmut.mutation.mutators import operator_keywords, operator_swap_op
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 SOURCE = REPOSITORY / "protocol"
-PARTS = ("records", "trust", "channel", "sync", "reconciliation", "invitations")
+PARTS = ("records", "trust", "channel", "sync", "reconciliation", "invitations", "teams")
 TOO_SLOW = ("tests/protocol/reconciliation/test_compare.py::test_every_difference_of_larger_sets_is_found",)
 """Left out: it would take most of the time, and says at full size what its neighbours say of small sets."""
 SECONDS = 60

@@ -77,7 +77,15 @@ def written(message: m.Message) -> bytes:
         3
         if isinstance(
             message,
-            m.Pong | m.Records | m.Holds | m.Blocks | m.Answers | m.Unsupported | m.Joined | m.Arranged,
+            m.Pong
+            | m.Records
+            | m.Holds
+            | m.Blocks
+            | m.Answers
+            | m.Unsupported
+            | m.Joined
+            | m.Changes
+            | m.Arranged,
         )
         else None
     )

@@ -17,13 +17,14 @@ class CircleMember:
     name: str
     claimed: bool = False
     past: bool = True
+    admin: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Circle:
     """A circle that the user is in. `name` can be typed wherever an audience can.
 
-    `owner` decides who is in it, and is not among the `members`. `joined` is False if the user has left it,
+    `owner` made it, and is not among the `members`. `joined` is False if the user has left it,
     or was added by somebody whom they do not trust. `items` counts what is here. `warnings` are in the answer
     to an act.
     """
@@ -38,7 +39,16 @@ class Circle:
     work: CircleWork | None = None
     """Absent in the list of circles, and unless the user is in it."""
     leavers: tuple[CircleMember, ...] = ()
-    """People who left by themselves. They can come back until the owner removes them."""
+    """People who left by themselves. They can come back until an admin removes them."""
+    admin: bool = False
+    """The user may change who is in it."""
+    owner_left: bool = False
+    voided: tuple[CircleMember, ...] = ()
+    """People who are out because the admin or machine that added them was being removed."""
+    outdated: tuple[CircleMember, ...] = ()
+    """Members whose pkn knows nothing of several admins, as far as this machine has met them."""
+    links: int = 0
+    """Open links, those of other admins too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +64,8 @@ class CircleRequest:
     people: tuple[str, ...] = ()
     past: bool = False
     name: str | None = None
+    yes: bool = False
+    """The answer to the error `unconfirmed`."""
 
 
 CIRCLES = Route("GET /v1/circles", NOTHING, Circles, "List the user's circles")

@@ -18,6 +18,7 @@ class ErrorCode(StrEnum):
     BAD_INVITATION = "bad-invitation"  # a text without an invitation, or with a damaged one
     NOT_CAPTURED = "not-captured"  # a file, text or page that cannot become an item
     CONFIDENTIAL = "confidential"  # it holds keys or passwords, and others would get it
+    UNCONFIRMED = "unconfirmed"  # the act has a consequence that the message names; ask again with `yes`
     WIDENS = "widens"  # something would get more readers than it had; ask again with `widen`
     NOT_YOURS = "not-yours"  # editing or retracting what another person wrote
     OTHER_USER = "other-user"  # the socket's other end is another user of this machine
@@ -76,6 +77,7 @@ HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.AMBIGUOUS: HTTPStatus.CONFLICT,
     ErrorCode.CONFLICT: HTTPStatus.CONFLICT,
     ErrorCode.CONFIDENTIAL: HTTPStatus.CONFLICT,
+    ErrorCode.UNCONFIRMED: HTTPStatus.CONFLICT,
     ErrorCode.WIDENS: HTTPStatus.CONFLICT,
     ErrorCode.WORDS_NEEDED: HTTPStatus.CONFLICT,
     ErrorCode.TOO_MANY: HTTPStatus.CONFLICT,
