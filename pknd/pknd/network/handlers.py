@@ -113,7 +113,8 @@ class PeerHandlers:
 
     def ended(self, link: Link) -> None:
         refused = link.ended is not None and is_refusal(link.ended.code)
-        self.wing.dialer.lost(link.peer.device, refused=refused)
+        crowded = link.ended is not None and link.ended.code is CloseCode.TOO_MANY
+        self.wing.dialer.lost(link.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.ended(link)
         self.wing.clocks.gone(link.peer.device)
         if not self.stop.is_set():

@@ -228,6 +228,11 @@ class DialPlan:
         else:
             target.due = now + delay_seconds(max(1, target.short), self._chance())
 
+    def end_refusal(self, device: DeviceId, now: float) -> None:
+        """Shorten the pause after a refusal. It stays long enough to let others have their turn."""
+        if (target := self._targets.get(device)) is not None:
+            target.due = min(target.due, now + SHORT_SECONDS + delay_seconds(target.short, self._chance()))
+
     def retry_all(self, now: float) -> None:
         """Dial everybody soon, after the network has changed."""
         self._own.clear()

@@ -67,6 +67,7 @@ class Dialer:
         self._too_many: dict[DeviceId, None] = {}
         self._arriving: set[DeviceId] = set()
         """Dialled devices that `met` has not heard of yet. They take a place already."""
+        self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
         self._wake = Wakeup()
@@ -129,13 +130,22 @@ class Dialer:
                 self._too_many[DeviceId(gone)] = None
             self._wake.set()
 
-    def lost(self, device: DeviceId, *, refused: bool = False) -> None:
-        """Note the end of a connection. The next dial is soon, or later if one side refused the other."""
+    def lost(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
+        """Note the end of a connection. The next dial is soon, or later if one side refused the other.
+
+        A near device that was merely `crowded` is dialled again once no other near one is connected.
+        """
         self._neighbours.disconnected(device)
         self._too_many.pop(device, None)
         self._guests.pop(device, None)
         self._arriving.discard(device)
         self._plan.lost(device, self._clock(), refused=refused)
+        self._crowded.discard(device)
+        if crowded and self._describe(device).near:
+            self._crowded.add(device)
+        if self._crowded and not any(self._candidate(one).near for one in self._neighbours.neighbours):
+            while self._crowded:
+                self._plan.end_refusal(self._crowded.pop(), self._clock())
         self._wake.set()
 
     def people_changed(self, wanted: Collection[AuthorId]) -> None:
