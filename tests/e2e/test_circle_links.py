@@ -78,6 +78,26 @@ async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
     assert (await publish(PublishRequest(text="---\naudience: Chiara\n---\nOld"))).audience == "private"
 
 
+async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(tmp_path: Path) -> None:
+    anna, bruno, chiara, shy = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Shy"))
+    async with anna.running() as a, shy.running() as s:
+        await a.social.circles.new("aero", CircleRequest())
+        link = await link_of(anna)
+        await s.social.settings.set("reach", "relayed")
+        await join(shy, link)
+        async with bruno.running() as b:
+            bruno.listen = f"127.0.0.1:{b.network.channel.port}"
+            await join(bruno, link)
+            await until("Bruno's consent", lambda: bool(a.network.reach.memory.listed))
+        async with chiara.running() as c:
+            await join(chiara, link)
+            await until("his address", lambda: bool(c.network.reach.memory.named))
+            assert [one.author for one in c.network.reach.memory.named] == [bruno.env.keys.author]
+            await write(chiara, "Wings", "aero")
+    async with bruno.running(), chiara.running():
+        await until_read(bruno, "Wings")
+
+
 async def test_equal_names_need_the_key_and_a_petname_comes_first(team: Team) -> None:
     anna, bruno, chiara, link = team
     await join(chiara, link)
@@ -111,15 +131,15 @@ async def test_a_link_that_is_over_changes_nothing(team: Team, word: str) -> Non
     assert (await join(chiara, await link_of(anna))).state is JoinState.JOINED
 
 
-async def test_a_host_who_did_not_make_the_link_admits_by_records_and_cannot_refuse(team: Team) -> None:
+async def test_a_host_who_did_not_make_the_link_admits_by_records_or_is_foreign(team: Team) -> None:
     _, bruno, chiara, link = team
     content = replace(read_invitation(link), key_hash=bytes(16))
     elsewhere = replace(
         content, addresses=(replace(content.addresses[0], port=bruno.daemon.network.channel.port),)
     )
-    waiting = await join(chiara, write_invitation(elsewhere))
-    assert waiting.state is JoinState.TRYING
-    assert "another person" in waiting.problems[0].problem
+    with pytest.raises(DomainError, match="another person answers"):
+        await join(chiara, write_invitation(elsewhere))
+    assert not (await chiara.daemon.network.joins.joins()).joins
     assert (await join(chiara, write_invitation(content))).state is JoinState.JOINED
 
 

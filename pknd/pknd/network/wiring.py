@@ -95,8 +95,9 @@ class NetworkWing:
             env.keys.device, random_bytes=os.urandom, found=dialer.seen, gone=dialer.gone
         )
         self.reach = reach = Reach(
-            env, config, people, channel, dialer, self.port_mapper, chance=random.random
+            env, config, people, channel, dialer, candidates, self.port_mapper, chance=random.random
         )
+        people.refreshed.add(reach.people_changed)
         self.directory = PeerDirectory(
             env,
             config,

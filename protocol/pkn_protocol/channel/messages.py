@@ -37,6 +37,7 @@ MOST_WANTED = 16_384
 MOST_SOUGHT = 1024
 MOST_GUESTS = 64
 MOST_PRESENT = 64
+MOST_COLLEAGUES = 16
 MOST_LISTENERS = 6
 MOST_WAIT_MS = 2000
 PASSAGE_BYTES = 1024
@@ -535,6 +536,8 @@ class Seek:
     people: tuple[bytes, ...] = ()
     guests: tuple[bytes, ...] = ()
     handles: tuple[bytes, ...] = ()
+    listed: bool = False
+    """The receiver may name the sender's private address to their common colleagues."""
 
 
 @value_class
@@ -547,6 +550,7 @@ class Present:
     listeners: tuple[Endpoint, ...] = ()
     trusts: bool = False
     helper: bool = False
+    colleagues: tuple[tuple[Contact, Endpoint], ...] = ()
 
 
 @value_class

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, ip_address, ip_network
 
 from pkn_protocol.channel.messages import Endpoint, Offer
@@ -12,6 +13,15 @@ _LEAST_PORT = 1024
 """Lower ports belong to other services, which a false address must not disturb."""
 _TLS_PORT = 443
 _GLOBAL_UNICAST = ip_network("2000::/3")
+_PRIVATE = (
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "100.64.0.0/10",
+    "fc00::/7",
+    "127.0.0.0/8",
+    "::1",
+)
 _EXAMPLES = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32")))
 """These stand for public addresses in manuals and test networks, and lead nowhere else."""
 
@@ -31,6 +41,18 @@ def is_loopback(host: str) -> bool:
     """Tell whether a text is an IP address that only this machine reaches."""
     ip = _parsed(host)
     return ip is not None and ip.is_loopback
+
+
+def is_beside(listener: Endpoint, peer: str) -> bool:
+    """Tell whether a listener lies in the same private range as a peer, who could therefore dial it too."""
+    block = _private_range(peer)
+    return block is not None and listener[1] >= _LEAST_PORT and _private_range(listener[0]) == block
+
+
+@lru_cache(maxsize=1024)
+def _private_range(host: str) -> str | None:
+    ip = _parsed(host)
+    return next((one for one in _PRIVATE if ip is not None and ip in ip_network(one)), None)
 
 
 def is_ipv6(host: str) -> bool:

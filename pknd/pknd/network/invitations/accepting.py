@@ -15,7 +15,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
-from pknd.network.invitations.reaching import CROWDED
+from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED
 from pknd.network.peers.service import join_address
 from pknd.social.people.circles import shown_circle
 from pknd.social.people.petnames import checked_petname
@@ -83,6 +83,13 @@ class Joins:
                 while not attempt.is_over and _is_in_a_crowd(attempt):
                     attempt.round_over.clear()
                     await attempt.round_over.wait()
+        if content.kind is Kind.CIRCLE and {one.problem for one in attempt.problems} == {ANOTHER_PERSON}:
+            await self._joining.give_up(attempt.saved.number)
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                "the pkn of another person answers at the address of this link",
+                "use it on the inviter's network, or ask for a new one",
+            )
         shape = await self._shape(attempt.saved, attempt)
         if attempt.is_over:
             # The user gets to know it now. What happens later is news.

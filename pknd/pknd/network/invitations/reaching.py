@@ -19,6 +19,7 @@ DIAL_SECONDS = 8.0
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
 ENDED_EARLY = "the connection ended too early"
+ANOTHER_PERSON = "the pkn of another person answers: you may be on another network"
 _BUSY = "pknd there is busy with other connections"
 CROWDED = (ENDED_EARLY, _BUSY)
 """Problems that many guests at once cause, and that pass within seconds."""
@@ -101,5 +102,5 @@ async def _dial(
     else:
         if invitation.is_by(link.peer.author):
             return link
-        problem = "the pkn of another person answers: you may be on another network"
+        problem = ANOTHER_PERSON
     return Unreached(name, problem)

@@ -6,6 +6,7 @@ import json
 import sqlite3
 from typing import Any
 
+from pkn_protocol.channel.messages import Contact, Endpoint
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
@@ -17,13 +18,17 @@ _KEY = "reach"
 
 
 class Memory:
-    """Devices that could not be punched, and people who met through the introducer of an invitation."""
+    """Devices that could not be punched, people who met through an introducer, addresses of colleagues."""
 
     def __init__(self, env: Environment) -> None:
         self.guests: list[AuthorId] = []
         """People who joined by an invitation with introducers, the latest last."""
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
         """People whose invitation the user accepted, each with one of its introducers."""
+        self.listed: dict[Contact, Endpoint] = {}
+        """Colleagues who let this machine name their address to others."""
+        self.named: dict[Contact, Endpoint] = {}
+        """Addresses that colleagues have named."""
         self._unpunchable: dict[DeviceId, int] = {}
         self._env = env
         self._saved = self._encoded()
@@ -34,6 +39,7 @@ class Memory:
         found: dict[str, Any] = json.loads(self._saved)
         self.guests = [_author(guest) for guest in found.get("guests", ())]
         self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
+        self.listed, self.named = _listeners(found.get("listed", [])), _listeners(found.get("named", []))
         self._unpunchable = {
             DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())
         }
@@ -61,6 +67,8 @@ class Memory:
         facts = {
             "guests": [guest.hex() for guest in self.guests[-_MOST_ENTRIES:]],
             "inviters": [(inviter.hex(), friend.hex()) for inviter, friend in self.inviters[-_MOST_ENTRIES:]],
+            "listed": [(one.device.hex(), one.author.hex(), *at) for one, at in self.listed.items()],
+            "named": [(one.device.hex(), one.author.hex(), *at) for one, at in self.named.items()],
             "unpunchable": [(device.hex(), at) for device, at in self._unpunchable.items()],
         }
         return json.dumps(facts).encode()
@@ -71,6 +79,19 @@ def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId)
     facts = json.loads(get_setting(db, _KEY) or "{}")
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
     put_setting(db, _KEY, json.dumps(facts).encode())
+
+
+def keep_newest(listeners: dict[Contact, Endpoint], contact: Contact, listener: Endpoint) -> None:
+    listeners[contact] = listener
+    if len(listeners) > _MOST_ENTRIES:
+        del listeners[next(iter(listeners))]
+
+
+def _listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:
+    return {
+        Contact(DeviceId(bytes.fromhex(device)), _author(author)): (host, port)
+        for device, author, host, port in saved
+    }
 
 
 def _author(text: str) -> AuthorId:

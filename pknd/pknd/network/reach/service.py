@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -19,7 +19,9 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.channel.route import Way
 from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.port_mapping.mapper import PortMapper
+from pknd.network.reach.colleagues import ColleagueAddresses
 from pknd.network.reach.connections import Connections
 from pknd.network.reach.direct import Direct
 from pknd.network.reach.friends import Friends
@@ -37,7 +39,7 @@ _LEAST_PAUSE_SECONDS = 0.1
 _STRANGER_BURST, _STRANGER_RATE = 16, 0.1
 """Messages of an untrusted device that are acted upon at once. Further ones wait for the next turn."""
 _MOST_PAUSE_SECONDS = 30.0
-"""Some changes come without an event: an invitation expires, or a circle gets a member."""
+"""Some changes come without an event: an invitation expires."""
 
 
 @dataclass(slots=True)
@@ -58,6 +60,7 @@ class Reach:
         people: CurrentView,
         network: Network,
         dialer: Dialer,
+        candidates: NeighbourCandidates,
         mapper: PortMapper,
         *,
         chance: Callable[[], float],
@@ -73,6 +76,7 @@ class Reach:
         self.memory = memory = Memory(env)
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
+        self._colleagues = ColleagueAddresses(config, people, memory, dialer, candidates)
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
         self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
         self.connections = connections = Connections(network, friends, direct, requests, tasks)
@@ -85,13 +89,16 @@ class Reach:
     async def run(self) -> None:
         """Keep peers informed and meet friends, as long as the daemon runs."""
         await self.memory.load()
+        self._colleagues.recall()
         await self.friends.read_invitations()
         await self.addresses.read_interfaces()
         while True:
             if (offer := self.addresses.offer(0, local=True)) != self._offer:
                 self._offer = offer
                 self.meetings.retry_all()
+            self._colleagues.review()
             self._tell_all()
+            self._tasks.begin(self.memory.save())
             pause = min(self.meetings.begin_due() or _MOST_PAUSE_SECONDS, _MOST_PAUSE_SECONDS)
             await asyncio.sleep(_LEAST_PAUSE_SECONDS)
             if not await self._wake.wait(pause - _LEAST_PAUSE_SECONDS):
@@ -100,6 +107,9 @@ class Reach:
 
     async def stop(self) -> None:
         await self._tasks.stop()
+
+    def people_changed(self) -> None:
+        self._wake.set()
 
     def met(self, link: Link) -> None:
         """Note a new connection."""
@@ -114,11 +124,13 @@ class Reach:
         """Note the end of a connection."""
         self._told.pop(link, None)
         self.friends.forget(link)
+        self._colleagues.forget(link)
         self.introducer.forget(link)
         self.meetings.lost(link)
         self._wake.set()
 
     def receive(self, link: Link, message: m.Seek | m.Present) -> None:
+        self._colleagues.note(link, message)
         if isinstance(message, m.Seek):
             self.introducer.note(link, message)
         else:
@@ -152,7 +164,6 @@ class Reach:
             if link.route.way in forbidden.get(self._config.config.reach, ()):
                 await link.close(CloseCode.GOING_AWAY, "the setting reach has changed")
         await self.friends.read_invitations()
-        self._tasks.begin(self.memory.save())
         self.meetings.retry_all()
         self._wake.set()
 
@@ -166,7 +177,10 @@ class Reach:
 
     def _tell_all(self) -> None:
         for link, told in self._told.items():
-            messages = (self.friends.seek_at(link), self.introducer.present_for(link))
+            messages = (
+                replace(self.friends.seek_at(link), listed=self._colleagues.shares_with(link)),
+                replace(self.introducer.present_for(link), colleagues=self._colleagues.for_peer(link)),
+            )
             if messages != told.messages and not told.sending:
                 changed = [message for message in messages if message not in told.messages]
                 told.messages, told.sending = messages, True

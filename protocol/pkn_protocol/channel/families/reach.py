@@ -27,13 +27,21 @@ def _host(value: Value) -> str:
     return str(ip_address(packed))
 
 
+def _endpoint(packed: bytes) -> m.Endpoint:
+    return _host(packed[:-2]), int.from_bytes(packed[-2:], "big")
+
+
+def _write_endpoint(endpoint: m.Endpoint) -> bytes:
+    return ip_address(endpoint[0]).packed + endpoint[1].to_bytes(2, "big")
+
+
 def _listeners(f: Fields) -> tuple[m.Endpoint, ...]:
     parts = (checked_bytes(part, "listeners", 6, 18) for part in listed(f, "listeners", m.MOST_LISTENERS))
-    return tuple((_host(part[:-2]), int.from_bytes(part[-2:], "big")) for part in parts)
+    return tuple(map(_endpoint, parts))
 
 
 def _write_listeners(listeners: tuple[m.Endpoint, ...]) -> list[Value]:
-    return [ip_address(host).packed + port.to_bytes(2, "big") for host, port in listeners]
+    return [_write_endpoint(one) for one in listeners]
 
 
 def _offer(f: Fields) -> m.Offer:
@@ -64,11 +72,17 @@ def _seek(f: Fields) -> m.Seek:
         _sized(f, "people", HASH_BYTES, m.MOST_SOUGHT),
         _sized(f, "guests", HASH_BYTES, m.MOST_GUESTS),
         _sized(f, "handles", HANDLE_BYTES, m.MOST_GUESTS),
+        flag(f, "listed"),
     )
 
 
 def _write_seek(x: m.Seek) -> dict[str, Value]:
-    return _given(people=list(x.people), guests=list(x.guests), handles=list(x.handles))
+    return _given(people=list(x.people), guests=list(x.guests), handles=list(x.handles), listed=x.listed)
+
+
+def _colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
+    packed = checked_bytes(value, "colleagues", 2 * KEY_BYTES + 6, 2 * KEY_BYTES + 18)
+    return _contact(packed[: 2 * KEY_BYTES]), _endpoint(packed[2 * KEY_BYTES :])
 
 
 def _present(f: Fields) -> m.Present:
@@ -79,6 +93,7 @@ def _present(f: Fields) -> m.Present:
         _listeners(f),
         flag(f, "trusts"),
         flag(f, "helper"),
+        tuple(map(_colleague, listed(f, "colleagues", m.MOST_COLLEAGUES))),
     )
 
 
@@ -89,6 +104,7 @@ def _write_present(x: m.Present) -> dict[str, Value]:
         listeners=_write_listeners(x.listeners),
         trusts=x.trusts,
         helper=x.helper,
+        colleagues=[_write_contact(contact) + _write_endpoint(at) for contact, at in x.colleagues],
     )
 
 

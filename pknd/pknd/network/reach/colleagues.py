@@ -1,0 +1,110 @@
+"""Addresses of colleagues in a private network, so that a team there does not depend on one machine."""
+
+from __future__ import annotations
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.people import Found
+from pkn_protocol.reach.addresses import is_beside
+from pkn_protocol.reach.hashes import sought_hash
+from pkn_protocol.records.ids import AuthorId
+from pknd.network.channel.link import Link
+from pknd.network.channel.route import Way, contact_of
+from pknd.network.peers.dialer import Dialer
+from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.reach.memory import Memory, keep_newest
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+
+_MOST_TAKEN = 2 * m.MOST_COLLEAGUES
+"""Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
+
+
+class ColleagueAddresses:
+    """Tells members of a circle where the others listen, and has the dialer try what they tell."""
+
+    def __init__(
+        self,
+        config: ConfigFile,
+        people: CurrentView,
+        memory: Memory,
+        dialer: Dialer,
+        candidates: NeighbourCandidates,
+    ) -> None:
+        self._config = config
+        self._people = people
+        self._memory = memory
+        self._dialer = dialer
+        self._candidates = candidates
+        self._taken: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
+        self._agreed: dict[Link, bool] = {}
+        self._heard: dict[Link, m.Present] = {}
+
+    def recall(self) -> None:
+        """Dial the colleagues that were named in earlier runs."""
+        for contact, listener in self._memory.named.items():
+            if self._people.view.circles_with(contact.author):
+                self._dial(contact, listener)
+
+    def shares_with(self, link: Link) -> bool:
+        """Tell whether a peer may name this machine's address to colleagues, and theirs to this machine."""
+        is_direct = self._config.config.reach == "direct" and link.route.way is Way.DIALLED
+        return is_direct and bool(self._people.view.circles_with(link.peer.author))
+
+    def note(self, link: Link, message: m.Seek | m.Present) -> None:
+        """Keep a peer's message, which may come before the news of a new member."""
+        if isinstance(message, m.Seek):
+            self._agreed[link] = message.listed
+        else:
+            self._heard[link] = message
+
+    def forget(self, link: Link) -> None:
+        self._agreed.pop(link, None)
+        self._take(link, self._heard.pop(link, m.Present()))
+
+    def review(self) -> None:
+        """Act on the last messages: dial the named colleagues, and list the connected ones who agree."""
+        for link, present in self._heard.items():
+            self._take(link, present)
+        for link, agreed in self._agreed.items():
+            listener = link.address, (link.remote[1] if link.outbound else link.peer.port) or 0
+            if agreed and self.shares_with(link) and is_beside(listener, link.address):
+                keep_newest(self._memory.listed, contact_of(link.peer), listener)
+            else:
+                self._memory.listed.pop(contact_of(link.peer), None)
+
+    def for_peer(self, link: Link) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
+        """Choose addresses for a peer. Each connection gets other ones, so no member is dialled by all."""
+        if not self._agreed.get(link):
+            return ()
+        found = self._fitting(link, tuple(self._memory.listed.items()))
+        found.sort(key=lambda one: sought_hash(one[0].author, link.peer.transcript))
+        return tuple(found[: m.MOST_COLLEAGUES])
+
+    def _take(self, link: Link, present: m.Present) -> None:
+        for named in self._fitting(link, present.colleagues):
+            taken = self._taken.setdefault(link.peer.author, set())
+            if named not in taken and len(taken) < _MOST_TAKEN:
+                taken.add(named)
+                keep_newest(self._memory.named, *named)
+                self._dial(*named)
+
+    def _fitting(
+        self, link: Link, named: tuple[tuple[m.Contact, m.Endpoint], ...]
+    ) -> list[tuple[m.Contact, m.Endpoint]]:
+        if not (named and self.shares_with(link)):
+            return []
+        view = self._people.view
+        common = [people for people in view.colleagues.values() if link.peer.author in people]
+        return [
+            (contact, listener)
+            for contact, listener in named
+            if contact.device != link.peer.device
+            and (contact.author, contact.device) not in view.removed
+            and any(contact.author in people for people in common)
+            and is_beside(listener, link.address)
+        ]
+
+    def _dial(self, contact: m.Contact, listener: m.Endpoint) -> None:
+        if contact.device not in self._candidates.devices():
+            self._candidates.met(contact.device, contact.author)
+        self._dialer.remember(contact.device, (listener,), Found.INTRODUCED.value)
