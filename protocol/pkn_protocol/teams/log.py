@@ -37,6 +37,10 @@ MOST_CHANGES = 20_000
 """Decades of a full circle. The sets of what each change knows then take 27 MB."""
 MOST_BROUGHT = 256
 """Own changes that a plain member may bring, so that one alone cannot fill the log."""
+MOST_PLAIN = 2_000
+"""Changes under plain seats, whoever brings them. The rest of the log is kept for admins."""
+MOST_GUESTS = 2 * MOST_PEOPLE
+"""Seats after which a link is suspended. Guests who come and go would make the admins fill the log."""
 MOST_NAMED = 64
 """Ids by which a peer says what it holds."""
 
@@ -65,6 +69,8 @@ class ChangeLog:
         self._void: dict[int, int] = {}
         """Both have the place of the first removal or loss that caused the mark."""
         self._admin_seats = 0
+        self._plain = 0
+        """The changes under seats that are not an admin's."""
         self._final_losses = 0
         self._ending_keys = 0
         self._ending_links = 0
@@ -92,11 +98,16 @@ class ChangeLog:
     def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
         """Add the changes of a peer who is a member without them or with them (rule 7)."""
         log = self.extended(changes)
-        if log is self or (sender, device) in log.lost or not (self.seats(sender) or log.seats(sender)):
+        if log._has_flood_since(self, sender):
+            by_admins = (one.id for place, one in enumerate(log.changes) if not log._plain >> place & 1)
+            log = self.extended(log.between(self.heads, by_admins))
+        if log is self or (sender, device) in log.lost:
             return self
-        own = [one for one in log.changes if one.author == sender]
-        is_flood = len(own) > MOST_BROUGHT and own[-1].id not in self
-        return self if is_flood and not log._seats[sender] & log._admin_seats else log
+        if self.seats(sender):
+            return log
+        # Until the loss is final, a thief could come back as a person whom the lost device adds.
+        doubtful = {one.id for one in log.changes[len(self.changes) :] if (one.author, one.by) in log.lost}
+        return log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(doubtful) else self
 
     def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
         """Add an own change that knows all others, after the merges that this takes. Raises NotEntitled."""
@@ -120,6 +131,8 @@ class ChangeLog:
             log = log.extended([change])
             if change.id not in log:
                 raise NotEntitled("the change is not valid")
+            if log._has_flood_since(self, author):
+                raise NotEntitled("only an admin can make more changes")
             if is_last:
                 return log
 
@@ -142,6 +155,14 @@ class ChangeLog:
         """Return a change that ended a seat or made it void."""
         place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
         return None if place is None else self.changes[place].id
+
+    def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
+        """Find the seats that go back to some changes, and those changes themselves."""
+        found = set(changes)
+        for seat, _ in self.acts(Add):
+            if seat.seat in found:
+                found.add(seat.id)
+        return found
 
     def is_void(self, change: Cid) -> bool:
         return self._places[change] in self._void
@@ -177,7 +198,9 @@ class ChangeLog:
 
     def is_suspended(self, link: Cid) -> bool:
         """Tell whether a person who is no longer welcome may have a link's text."""
-        return self.is_void(link) or bool(self._ending_links & ~self._knows[self._places[link]])
+        unknown = ~self._knows[self._places[link]]
+        is_used_up = (self._acts[Add] & unknown).bit_count() >= MOST_GUESTS
+        return self.is_void(link) or is_used_up or bool(self._ending_links & unknown)
 
     def summary(self) -> tuple[Cid, ...]:
         """Name the heads, and ever older changes for a peer that lacks the heads."""
@@ -193,6 +216,13 @@ class ChangeLog:
     def between(self, held: Iterable[Cid], heads: Iterable[Cid]) -> list[Change]:
         """List the changes up to `heads` that a holder of others may lack, parents first."""
         return [self.changes[place] for place in _bits(self._closure(heads) & ~self._closure(held))]
+
+    def _has_flood_since(self, before: ChangeLog, sender: AuthorId) -> bool:
+        if self._plain == before._plain:
+            return False
+        own = [place for place in _bits(self._plain) if self.changes[place].author == sender]
+        brings_too_many = len(own) > MOST_BROUGHT and own[-1] >= len(before.changes)
+        return brings_too_many or self._plain.bit_count() > MOST_PLAIN
 
     def _listed(self, places: int, kind: type[A]) -> list[tuple[Change, A]]:
         changes = (self.changes[place] for place in _bits(places))
@@ -216,6 +246,8 @@ class ChangeLog:
         self.heads.add(change.id)
         act = change.act
         _include(self._acts, type(act), place)
+        if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
+            self._plain |= 1 << place
         if isinstance(act, Add | Link | OldEpoch | Former):
             self._note_voidable(change, place)
         if isinstance(act, Add):

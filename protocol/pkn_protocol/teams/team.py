@@ -13,6 +13,9 @@ from pkn_protocol.records.rosters import NamedCircle, name_in
 from pkn_protocol.teams.changes import Add, Former, Key, Link
 from pkn_protocol.teams.log import ChangeLog
 
+MOST_RETURNS = 3
+"""Times that a leaver comes back unasked. Each costs three changes of an admin, and an epoch."""
+
 
 @dataclass(frozen=True)
 class Team:
@@ -80,6 +83,7 @@ class Team:
             act.person: act.past
             for change, act in self._mentions
             if act.person in out
+            and len(log.removals(act.person)) <= MOST_RETURNS
             and not log.is_void(change)
             and (isinstance(act, Add) or act.quit)
             and all(how.quit or log.knows(change, removal.id) for removal, how in log.removals(act.person))
@@ -131,10 +135,7 @@ class Team:
 
     def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:
         """Find the members who owe their seat, or being an admin, to some changes alone."""
-        tainted = set(changes)
-        for seat, _ in self.log.acts(Add):
-            if seat.seat in tainted:
-                tainted.add(seat.id)
+        tainted = self.log.made_under(changes)
         return {
             one
             for one in self.people
