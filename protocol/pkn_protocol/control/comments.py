@@ -32,4 +32,4 @@ class Comment:
     in_circle: bool = False
 
 
-COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment")
+COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

@@ -27,6 +27,8 @@ class Route(Generic[Request, Result]):
     A request is the JSON body, or the parameters of the URL for a GET and if its shape is `parameters`.
     `large`: the body may carry a text or thousands of paths. `slow`: the reply may take many minutes.
     `switch`: a parameter whose value 1 chooses this route over another one with the same line.
+    `strict`: it refuses unknown parameters, as routes with parameters and GETs of a fixed path always do.
+    The others ignore them, since released programs may send some.
     """
 
     def __init__(
@@ -41,6 +43,7 @@ class Route(Generic[Request, Result]):
         large: bool = False,
         slow: bool = False,
         switch: str | None = None,
+        strict: bool = False,
     ) -> None:
         self.method, self.path = line.split()
         self.reply, self.about, self.status = reply, about, status
@@ -49,6 +52,7 @@ class Route(Generic[Request, Result]):
         self.parameters: Any = self.request if self.method == "GET" else parameters
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
+        self.strict = strict or bool(self.parameters) or (self.method == "GET" and not self.names)
         self.references: tuple[str, ...] = ()
         self.given_parameters: object = None
 

@@ -211,6 +211,10 @@ SETTINGS = Route("GET /v1/config", NOTHING, Settings, "List the settings")
 SETTING = Route("GET /v1/config/{key}", NOTHING, Setting, "Show a setting")
 SET_SETTING = Route("PUT /v1/config/{key}", SettingRequest, Setting, "Change a setting")
 UNSET_SETTING = Route("DELETE /v1/config/{key}", NOTHING, Setting, "Put a setting back to its default")
-OPEN_BROWSER = Route("POST /v1/browser", NOTHING, BrowserAddress, "Serve the page, and let one browser in")
-CLOSE_BROWSER = Route("DELETE /v1/browser", NOTHING, BrowserAddress, "End the page, and forget all browsers")
+OPEN_BROWSER = Route(
+    "POST /v1/browser", NOTHING, BrowserAddress, "Serve the page, and let one browser in", strict=True
+)
+CLOSE_BROWSER = Route(
+    "DELETE /v1/browser", NOTHING, BrowserAddress, "End the page, and forget all browsers", strict=True
+)
 SHUT_DOWN = Route("POST /v1/shutdown", NOTHING, Stopping, "End the daemon")

@@ -33,8 +33,7 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
     """
     arguments: list[Any] = [_reference(request.match_info[name]) for name in route.names]
     known = {parameter_name(one): one for one in fields(route.parameters)} if route.parameters else {}
-    # The other routes have always ignored parameters, and released programs may send some.
-    if known or (route.method == "GET" and not route.names):
+    if route.strict:
         for name in request.query:
             if name in switches:
                 _flag(name, request.query[name])

@@ -55,6 +55,10 @@ async def test_a_petname_with_a_slash_and_spaces_is_one_reference(server: Server
     [
         ("GET", "/v1/nothing", None, 404, "no-such-route"),
         ("PATCH", "/v1/items", None, 405, "wrong-method"),
+        ("POST", "/v1/browser?dry=1", None, 400, "bad-request"),
+        ("DELETE", "/v1/browser?dry=1", None, 400, "bad-request"),
+        ("DELETE", "/v1/served-feeds/1?dry=1", None, 400, "bad-request"),
+        ("GET", "/v1/comments/abcdefgh?dry=1", None, 400, "bad-request"),
         ("POST", "/v1/items", b"{", 400, "bad-request"),
         ("POST", "/v1/items", b"[]", 400, "bad-request"),
         ("POST", "/v1/items", b"\xff", 400, "bad-request"),
