@@ -1,4 +1,4 @@
-"""The surface that programs rely on. Run this file with the Python of a release to list it.
+"""The surface that programs rely on. Running this file lists it, for the folder `released`.
 
 A line is a name and its parts. A part of a call is `name`, `name=` with a default, or `*name` if it is
 given by keyword alone. Plain defaults of the control API's shapes are listed, since clients leave them out.
@@ -42,10 +42,8 @@ def parameters(function: Any) -> list[str]:
     return [part for part in parts if part != "self"]
 
 
-def members(owner: type) -> list[str]:
-    if issubclass(owner, Enum):
-        return [f"{name}={one.value}".replace(" ", "_") for name, one in owner.__members__.items()]
-    return []
+def members(owner: type[Enum]) -> list[str]:
+    return [f"{name}={one.value}".replace(" ", "_") for name, one in owner.__members__.items()]
 
 
 def _defined(module: Any) -> list[str]:
@@ -103,7 +101,9 @@ def program() -> Entries:
 def main() -> None:
     sections = {"program": program()}
     modules = [one.name for one in walk_packages(pkn_protocol.__path__, "pkn_protocol.")]
-    for module in map(import_module, ["pkn_cli.client", "pkn_client", "pkn_client.client", "pkn_protocol", *modules]):
+    for module in map(
+        import_module, ["pkn_cli.client", "pkn_client", "pkn_client.client", "pkn_protocol", *modules]
+    ):
         sections[module.__name__] = _python(module, "", _defined(module))
     for title, entries in sections.items():
         print(f"# {title}")
