@@ -23,6 +23,8 @@ from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.base.system import (
     allow_open_files,
+    keep_new_files_private,
+    on_stop_signals,
 )
 from pknd.base.threads import share_one_heap
 from pknd.storage.backup.placement import finish_placing
@@ -38,7 +40,6 @@ CANCEL_AFTER_SECONDS = 2.0
 EXIT_AFTER_SECONDS = 5.0
 _OPEN_FILES = 4096
 """Each download keeps some dozen files open, and macOS allows a process only 256 unless it asks."""
-_PRIVATE_UMASK = 0o077
 # EX_TEMPFAIL of sysexits.h: who started us at the same moment as somebody else can wait for the other one.
 HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
@@ -56,7 +57,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     wrong usage, 75 when another daemon serves this home.
     """
     given = _parser().parse_args(arguments)
-    os.umask(_PRIVATE_UMASK)
+    keep_new_files_private()
     share_one_heap()
     allow_open_files(_OPEN_FILES)
     try:
@@ -206,8 +207,7 @@ async def _supervised(run: Run, config: ConfigFile, home: Home) -> None:
             daemon.cancel()
         stop.set()
 
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, on_signal, number)
+    on_stop_signals(loop, on_signal)
     asked = asyncio.ensure_future(stop.wait())
     try:
         await asyncio.wait((daemon, asked), return_when=asyncio.FIRST_COMPLETED)

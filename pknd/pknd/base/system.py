@@ -5,12 +5,28 @@ from __future__ import annotations
 import os
 import resource
 import signal
+from collections.abc import Callable
 from contextlib import suppress
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
 
 user_id = os.geteuid
 lower_priority = os.nice
 end_in_seconds = signal.alarm
 """The default action of the alarm ends the process, whatever it does. 0 calls it off."""
+
+
+def keep_new_files_private() -> None:
+    """Let only the user read the files and folders that this process makes."""
+    os.umask(0o077)
+
+
+def on_stop_signals(loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
+    """Call `handle` on the loop whenever the process is asked to end."""
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, handle, number)
 
 
 def process_exists(pid: int) -> bool:

@@ -26,6 +26,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
+from pknd.base.system import keep_new_files_private
 from pknd.storage.home import home_folder, open_home
 from pknd.storage.keys.device_record import kept_device_record
 from pknd.storage.keys.secrets import known_author, read_device_key
@@ -53,7 +54,6 @@ from pknd.storage.store.social.circles import end_epoch
 from pknd.storage.store.social.recovery import OWN_STATE, begin_recovery, put_back_state, recovery_progress
 from pknd.storage.store.store import BLOCKS_NAME
 
-_PRIVATE_UMASK = 0o077
 _MOST_TOLD = 1000
 """Titles and files that are listed."""
 _INTERRUPTED = "a repair was interrupted"
@@ -255,7 +255,7 @@ def _owner(home: Path) -> _Owner | None:
 
 def main(arguments: Sequence[str]) -> int:
     """0 with what was found, 1 with an error."""
-    os.umask(_PRIVATE_UMASK)
+    keep_new_files_private()
     folder, act = arguments
     home = home_folder(folder)
     try:

@@ -102,14 +102,14 @@ def bind(path: Path) -> socket.socket:
             raise SocketUnusable(f"{path} is not a socket", "move it away")
         path.unlink()
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # noqa: TID251
-    before = os.umask(_SOCKET_UMASK)
+    before = os.umask(_SOCKET_UMASK)  # noqa: TID251
     try:
         listener.bind(str(path))
     except OSError as error:
         listener.close()
         raise SocketUnusable(f"{path} cannot be made: {error.strerror}", "check the folder") from error
     finally:
-        os.umask(before)
+        os.umask(before)  # noqa: TID251
     listener.setblocking(False)
     return listener
 

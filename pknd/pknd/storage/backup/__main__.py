@@ -21,6 +21,7 @@ from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.base.system import (
+    keep_new_files_private,
     lower_priority,
 )
 from pknd.storage.backup.create import make_backup
@@ -39,7 +40,7 @@ _LEAST_PASSPHRASE = 8
 def main() -> int:
     """Do what the arguments say; the exit status is 1 after an error."""
     given = _parser().parse_args()
-    os.umask(0o077)
+    keep_new_files_private()
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
     folder = home_folder(given.home)
     try:

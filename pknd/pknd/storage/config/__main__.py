@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -18,12 +17,11 @@ from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.control.status import Setting, Settings
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
+from pknd.base.system import keep_new_files_private
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.home import Home, home_folder, open_home
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.errors import HomeInUse
-
-_PRIVATE_UMASK = 0o077
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -45,7 +43,7 @@ def _done(folder: Path, act: str, words: Sequence[str]) -> Setting | Settings:
     if act in ("list", "get"):
         known = ConfigFile(Home(folder).config, {})
         return asyncio.run(known.settings()) if act == "list" else asyncio.run(known.setting(*words))
-    os.umask(_PRIVATE_UMASK)
+    keep_new_files_private()
     home = open_home(folder)
     lock = HomeLock(home.folder)
     try:
