@@ -11,7 +11,7 @@ from mcp.server.mcpserver.exceptions import ToolError
 
 from pkn_cli.client import JsonObject
 from pkn_client import Error
-from pkn_client.calls import Caller
+from pkn_client.calls import Caller, read
 from pkn_protocol.control.discovering import RELATED, WHO, RelatedFilter, WhoRequest
 from pkn_protocol.control.items import ITEM, PUBLISH, ItemDetail, PublishRequest, ShowOptions, TextState
 from pkn_protocol.control.news import NEWS, NewsFilter
@@ -84,7 +84,7 @@ class _Tools:
         """Read a note by its id, with its comments."""
         unknown = Error("no-such-item", f"no item matches {note!r}; give the id of a note")
         try:
-            item = self._client.call(ITEM.of(note), ShowOptions(fetch=self._allowed.people))
+            item = self._item(note)
         except Error as failure:
             # These messages would tell a private item from none, and count those that match.
             if failure.code in _NOT_FOUND and not self._allowed.private:
@@ -143,6 +143,14 @@ class _Tools:
         if not 1 <= limit <= MOST_RESULTS:
             raise Error("bad-request", f"limit must be a number from 1 to {MOST_RESULTS}")
         return limit if self._allowed.private else min(2 * limit, 2 * MOST_RESULTS)
+
+    def _item(self, note: str) -> ItemDetail:
+        """Get an item. The user's hidden comments are as private as private items."""
+        reply = self._client.json(ITEM.of(note), ShowOptions(fetch=self._allowed.people))
+        # A daemon from before an update has neither the key nor the parameter.
+        if "hidden_comments" in reply and not self._allowed.private:
+            reply = self._client.json(ITEM.of(note), ShowOptions(fetch=False, hidden=False))
+        return read(ItemDetail, reply)
 
     def _may_see(self, item: ItemSummary | ItemDetail) -> bool:
         return self._allowed.private or item.audience != "private"

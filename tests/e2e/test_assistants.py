@@ -61,6 +61,15 @@ async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(anna: Node,
         assert SECRET in (await call(client, "read", note=item))["text"]
 
 
+async def test_hidden_comments_are_private_too(anna: Node) -> None:
+    item = anna.control.publish("Flour is cheap. %%Bruno overcharges%% Buy more.", to="public").id
+    anna.pkn("comment", item, "Agreed. <!-- Bruno overcharges -->")
+    for flags, expected in (((), 0), (("--private",), 2)):
+        async with assistant(anna, *flags) as client:
+            assert str(await call(client, "read", note=item)).count("overcharges") == expected
+            assert "overcharges" not in str(await call(client, "search", question="flour agreed"))
+
+
 async def test_it_writes_for_the_user_alone(anna: Node) -> None:
     async with assistant(anna, "--write") as client:
         written = await call(client, "write_private_note", title="Rye", text="Rye needs more water.")
