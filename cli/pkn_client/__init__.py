@@ -10,8 +10,17 @@ from pkn_client.errors import Error, NotRunning, Starting
 
 if TYPE_CHECKING:
     from pkn_client.client import Client
+else:
 
-__all__ = ["Error", "NotRunning", "Starting", "connect"]
+    def __getattr__(name: str) -> type:
+        if name != "Client":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from pkn_client.client import Client
+
+        return Client
+
+
+__all__ = ["Client", "Error", "NotRunning", "Starting", "connect"]
 
 
 def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], None] | None = None) -> Client:

@@ -56,6 +56,8 @@ class Caller(Transport):
         self, route: Stream[Request, Any, Any], request: Request | None = None
     ) -> Generator[JsonObject, None, None]:
         """Yield the lines of a stream as they were received."""
+        if not hasattr(route, "events"):
+            raise TypeError(f"{route} is no stream; use call()")
         seconds = _SLOW_SECONDS if route.slow else STREAM_SECONDS if route.last else None
         with self._errors():
             line: JsonObject = {}

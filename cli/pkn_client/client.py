@@ -52,7 +52,7 @@ class Client(Caller):
         """
         for batch in self.events(FOLLOW_NEWS, NewsFilter(MOST_LINES, bundle=False, circle=circle)):
             yield from batch.lines
-            if mark_seen:
+            if mark_seen and batch.lines:
                 self.call(MARK_SEEN, SeenRequest(batch.upto, circle))
             if not (follow or batch.left):
                 return

@@ -24,6 +24,12 @@ class Error(Exception):
         self.message = message
         self.hint = hint
         self.candidates = tuple(candidates)
+        if hint:
+            self.add_note(hint)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # A pool of processes pickles errors, and the constructors take other arguments than `args`.
+        return Exception.__new__, (type(self), *self.args), vars(self)
 
 
 class NotRunning(Error):

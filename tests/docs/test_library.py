@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import doctest
 import json
+import pickle
+import traceback
 from collections.abc import AsyncIterator
 from dataclasses import MISSING, fields
 from pathlib import Path
@@ -66,6 +68,25 @@ async def test_news_stay_until_they_are_marked_as_seen(home: Path) -> None:
         assert [line.item.title for line in lines] == expected
 
 
+async def test_a_look_without_lines_leaves_notices_about_people(home: Path) -> None:
+    def look() -> news.News:
+        pkn = pkn_client.connect(home)
+        list(pkn.news(mark_seen=True))
+        return pkn.call(news.NEWS)
+
+    # Notices are those since the last look, whose time the reply has.
+    assert await asyncio.to_thread(look) == await asyncio.to_thread(look)
+
+
+def test_an_error_shows_its_hint_also_from_another_process(tmp_path: Path) -> None:
+    with pytest.raises(pkn_client.NotRunning) as raised:
+        pkn_client.Client(tmp_path).peers()
+    for error in (raised.value, pkn_client.Error("busy", "it is busy", "wait"), pkn_client.Starting()):
+        copy = pickle.loads(pickle.dumps(error))
+        assert (type(copy), str(copy), copy.code) == (type(error), error.message, error.code)
+        assert error.hint in "".join(traceback.format_exception(copy))
+
+
 async def test_every_route_is_served_and_answers_as_the_document_says(home: Path, tmp_path: Path) -> None:
     pkn = pkn_client.connect(home)
 
@@ -120,5 +141,7 @@ def test_a_wrong_call_says_what_the_route_needs(tmp_path: Path) -> None:
         pkn.call(items.ITEM)
     with pytest.raises(TypeError, match="takes no Wait"):
         pkn.call(items.TAGS, items.Wait())  # type: ignore[misc]
+    with pytest.raises(TypeError, match="use call"):
+        next(pkn.events(status.STATUS))  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="use events"):
         pkn.call(news.FOLLOW_NEWS)
