@@ -65,8 +65,8 @@ class Verdict:
             for seat, add in self._adds
             if not self._is_void(seat) and not any(oracle.ends(one, seat) for one in self.endings)
         ]
-        self.people = {add.person for _, add in self._seats}
-        self.admins = {add.person for _, add in self._seats if add.admin}
+        self.people = frozenset(add.person for _, add in self._seats)
+        self.admins = frozenset(add.person for _, add in self._seats if add.admin)
 
     def may_read(self, person: AuthorId, key: Change) -> bool:
         own = [(seat, add) for seat, add in self._seats if add.person == person]
