@@ -27,12 +27,25 @@ def confirm(question: str, *, otherwise: str) -> None:
 
 def widening(send: Callable[[bool], _T], *, yes: bool) -> _T:
     """Send a request. If it gives something more readers, get the user's yes and send it again with that."""
+    return _asked(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
+
+
+def confirming(send: Callable[[bool], _T], *, yes: bool) -> _T:
+    """Send a request. If the daemon names a consequence, get the user's yes and send it again with that."""
+    return (
+        send(True)
+        if yes
+        else _asked(send, ErrorCode.UNCONFIRMED, "Do it anyway?", "nothing was changed", yes=False)
+    )
+
+
+def _asked(send: Callable[[bool], _T], code: ErrorCode, question: str, otherwise: str, *, yes: bool) -> _T:
     try:
         return send(False)
     except Failure as failure:
-        if failure.code != ErrorCode.WIDENS or not (yes or can_ask()):
+        if failure.code != code or not (yes or can_ask()):
             raise
         if not yes:
             click.echo(harmless(failure.message), err=True)
-            confirm("Give it more readers?", otherwise="it was not published")
+            confirm(question, otherwise=otherwise)
     return send(True)

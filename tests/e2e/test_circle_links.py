@@ -172,7 +172,7 @@ async def test_a_leaver_leaves_the_list_and_can_come_back_until_removed(team: Te
         await bruno.daemon.social.circles.join("aero")
 
 
-async def test_the_largest_roster_fits_into_a_grant_and_a_full_circle_refuses(team: Team) -> None:
+async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(team: Team) -> None:
     anna, _, chiara, _ = team
     people = [Person(f"Member {number}") for number in range(100)]
 
@@ -188,8 +188,9 @@ async def test_the_largest_roster_fits_into_a_grant_and_a_full_circle_refuses(te
         assert len(grants[-1].block) + (GRANT_BOXES - 8) * 82 <= RECORD_BYTES
 
     await anna.env.store.write(fill)
-    with pytest.raises(DomainError, match="is full"):
-        await join(chiara, await link_of(anna))
+    await join(chiara, await link_of(anna))
+    await until_read(chiara, "Handbook")
+    assert len(await members(chiara)) == 51
 
 
 @pytest.mark.long

@@ -1,4 +1,4 @@
-"""`pkn circle`: new, list, show, add, remove, accept, delete, leave, join."""
+"""`pkn circle`: new, list, show, add, remove, admin, unlink, accept, delete, leave, join."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import shlex
 
 import click
 
+from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
@@ -14,20 +15,25 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import (
     ACCEPT_IN_CIRCLE,
     ADD_TO_CIRCLE,
     CIRCLE,
     CIRCLES,
     DELETE_CIRCLE,
+    END_LINKS,
     JOIN_CIRCLE,
     LEAVE_CIRCLE,
+    NAME_ADMINS,
     NEW_CIRCLE,
     REMOVE_FROM_CIRCLE,
     Circle,
     CircleMember,
     CircleRequest,
 )
+
+_YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
 
 @click.group("circle", cls=DefaultGroup, default="list")
@@ -99,7 +105,7 @@ def show(app: App, name: str) -> None:
     if shown.work is not None:
         for line in work_lines(shown.work):
             app.say(line)
-        for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.mine):
+        for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
             app.note(
                 f"to let them count: {app.typed(f'circle accept {shlex.quote(name)} {key_ref(author)}')}"
             )
@@ -114,12 +120,19 @@ def show(app: App, name: str) -> None:
 @click.argument("people", nargs=-1, required=True)
 @click.option("--past/--no-past", default=False, help="Let them read what is there already (default: no).")
 @click.option("--name", "called", metavar="NAME", help="Their name in the circle; also renames a member.")
-def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None) -> None:
+@_YES
+def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None, yes: bool) -> None:
     """Add people to your circle.
 
     They read what is published from now on. With --past they also read what is in the circle already.
     """
-    _changed(app, app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called)))
+    _changed(
+        app,
+        confirming(
+            lambda sure: app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called, sure)),
+            yes=yes,
+        ),
+    )
     if past:
         app.note(old_versions_note(app))
 
@@ -127,12 +140,40 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
 @command("remove", prints="the circle's name and its people.", examples=["pkn circle remove garden bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
-def remove(app: App, name: str, people: tuple[str, ...]) -> None:
+@_YES
+def remove(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Remove people from your circle.
 
     They get nothing that is published from now on. They keep what they have.
     """
-    _changed(app, app.answer(REMOVE_FROM_CIRCLE.of(name), CircleRequest(people)))
+    _changed(
+        app,
+        confirming(
+            lambda sure: app.answer(REMOVE_FROM_CIRCLE.of(name), CircleRequest(people, yes=sure)), yes=yes
+        ),
+    )
+
+
+@command("admin", prints="the circle's name and its people.", examples=["pkn circle admin aero Bruno"])
+@click.argument("name")
+@click.argument("people", nargs=-1, required=True)
+def admin(app: App, name: str, people: tuple[str, ...]) -> None:
+    """Make members admins of a circle.
+
+    Admins are equal. Each adds, invites and removes people, also the one who made the circle, and reads all
+    of it. Only a removal takes that right away.
+    """
+    _changed(app, app.answer(NAME_ADMINS.of(name), CircleRequest(people)))
+
+
+@command("unlink", prints="the circle's name and its people.", examples=["pkn circle unlink aero"])
+@click.argument("name")
+def unlink(app: App, name: str) -> None:
+    """End all links into a circle.
+
+    It also ends those that other admins made. The people who have joined stay.
+    """
+    _changed(app, app.answer(END_LINKS.of(name)))
 
 
 @command("accept", prints="the circle's name and its people.", examples=["pkn circle accept garden bruno"])
@@ -159,13 +200,23 @@ def delete(app: App, name: str) -> None:
 
 @command("leave", prints="the name of the circle.", examples=["pkn circle leave garden"])
 @click.argument("name")
-def leave(app: App, name: str) -> None:
-    """Leave another person's circle.
+@_YES
+def leave(app: App, name: str, yes: bool) -> None:
+    """Leave a circle.
 
-    Nothing of it reaches you any more. You leave its list when your daemon next reaches the owner.
-    Undo: pkn circle join, unless the owner has removed you since.
+    Nothing of it reaches you any more. You leave its list when your daemon next reaches an admin.
+    Undo: pkn circle join, unless you were an admin or are removed. An admin can leave while another one
+    is online.
     """
-    _changed(app, app.answer(LEAVE_CIRCLE.of(name)), "left")
+    if not yes and can_ask():
+        shown = app.client.call(CIRCLE.of(name))
+        if shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) > 1:
+            confirm("Only another admin can bring you back. Leave?", otherwise="you are still in it")
+    _changed(
+        app,
+        confirming(lambda sure: app.answer(LEAVE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes),
+        "left",
+    )
 
 
 @command("join", prints="the circle's name and its people.", examples=["pkn circle join garden"])
@@ -189,17 +240,31 @@ def _changed(app: App, changed: Circle, ended: str = "") -> None:
 
 
 def _print(app: App, shown: Circle) -> None:
-    people = count(len(shown.members) + 1, "person", "people")
+    people = count(len(shown.members) + (not shown.owner_left), "person", "people")
     app.say(f"{harmless(shown.name)}: {people}, {count(shown.items, 'item')} here")
-    rows = [["made by", _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
+    rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
-    if shown.mine and shown.leavers:
+    if shown.admin and shown.leavers:
         app.note(f"left, and can come back until you remove them: {', '.join(map(_called, shown.leavers))}")
+    if shown.outdated:
+        app.note(
+            f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
+        )
+    if shown.admin and shown.voided:
+        again = f"circle add {shlex.quote(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
+        app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
+        app.note(f"to add them again: {app.typed(again)}")
+
+
+def _founder(shown: Circle) -> str:
+    if shown.owner_left:
+        return "made it, is out"
+    return "made it, admin" if shown.owner.admin and any(one.admin for one in shown.members) else "made by"
 
 
 def _reads(member: CircleMember) -> str:
-    return "reads all" if member.past else "reads what is newer"
+    return "admin" if member.admin else "reads all" if member.past else "reads what is newer"
 
 
 def _owner(shown: Circle) -> str:
@@ -210,7 +275,7 @@ def _called(member: CircleMember) -> str:
     return claimed_name(member.name) if member.claimed else harmless(member.name)
 
 
-for _subcommand in (new, list_circles, show, add, remove, accept, delete, leave, join):
+for _subcommand in (new, list_circles, show, add, remove, admin, unlink, accept, delete, leave, join):
     circle.add_command(_subcommand)
 
 COMMAND = circle

@@ -66,7 +66,7 @@ class PeerHandlers:
         self.wing.late_writes.begin(self.met(link))
         self.wing.joining.met(link)
         self.wing.seats.wake.set()
-        async with self.wing.exchange.serving(link):
+        async with self.wing.exchange.serving(link), self.wing.changes.serving(link):
             await self.wing.sync.serve(link)
 
     async def message(self, link: Link, message: m.Message) -> None:
@@ -97,12 +97,21 @@ class PeerHandlers:
             case m.Get():
                 # Strangers get blocks over HTTP only, where they share a budget.
                 yield m.Blocks(())
+            case m.Changed() | m.Pull():
+                async for changes in self.wing.changes.answer(link, message):
+                    yield changes
             case m.Join() | m.Seat():
+                if isinstance(message, m.Seat) and self._is_in_team(link, message.circle):
+                    # The removal of an admin voids their changes that it does not know.
+                    await self.wing.changes.pull(link, message.circle)
                 yield await self.wing.host.answer(link.peer, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():
                 yield await self.wing.reach.answer(link, message)
             case _:
                 yield m.Unsupported(type(message).__name__.lower())
+
+    def _is_in_team(self, link: Link, circle: str) -> bool:
+        return circle in self.people.view.teams and link.peer.author in self.people.view.members(circle)
 
     async def block(self, link: Link, cid: Cid) -> bytes | None:
         await self.wing.sync.wait_for_proofs(link)

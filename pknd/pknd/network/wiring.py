@@ -44,6 +44,7 @@ from pknd.network.reach.holders import reach_holder
 from pknd.network.reach.report import ReachReport
 from pknd.network.reach.service import Reach
 from pknd.network.retention import Retention
+from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import Taken
 from pknd.network.sync.service import Sync
 from pknd.social.people.device_removal import DeviceRemoval
@@ -77,6 +78,9 @@ class NetworkWing:
         self.conduct = Conduct(env, self.late_writes.begin)
         self.clocks = Clocks(now=env.now, monotonic=env.monotonic)
         self.sync = sync = Sync(env, people, max_disk=max_disk)
+        self.changes = changes = ChangeExchange(env, people, channel)
+        people.refreshed.add(changes.wake)
+        social.changed.add(changes.wake)
         self.blocks = BlockProvider(env, sync.may_see)
         self.port_mapper = PortMapper(
             config, lambda: channel.port, env.random_bytes, partial(expects_others, env, people)
@@ -129,6 +133,7 @@ class NetworkWing:
             lambda: own_addresses(config.config.listen.host, channel.port),
             self.introducers,
             self.port_mapper,
+            changes.compare,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
         self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
@@ -136,13 +141,17 @@ class NetworkWing:
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
         ways = {Kind.PERSON: PersonAcceptance(people)}
-        self.joining = Joining(env, people, channel, self.introducers, ways, reached=self.directory.reached)
+        self.joining = Joining(
+            env, people, channel, self.introducers, changes, ways, reached=self.directory.reached
+        )
         self.seats = SeatRequests(env, channel)
-        social.circles.tell_owner = self.seats.tell
+        social.circles.tell_admin = self.seats.tell
+        social.circles.teams.compare = changes.compare
+        social.circles.teams.ask_for_copies = partial(self.mirror.look_for_work, retry=True)
         people.refreshed.add(self.seats.wake.set)
         self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)
-        self.device_removal = DeviceRemoval(env, people, self.devices, sync)
+        self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
         self.records_came = Listeners[[Taken]](self._records_came)
         """Told of records from peers and bundles, once they are on disk."""
         social.changed.add(self._people_changed)
@@ -157,6 +166,7 @@ class NetworkWing:
             "reach": self.reach.run,
             "mirror": self.mirror.run,
             "join": self.joining.run,
+            "changes": changes.run,
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "watch": self._watch,
@@ -169,6 +179,7 @@ class NetworkWing:
         await self.discovery.stop()
         await self.channel.stop()
         await self.reach.stop()
+        await self.changes.stop()
         self.sync.close()
 
     async def close(self) -> None:

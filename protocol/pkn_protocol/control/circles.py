@@ -73,9 +73,13 @@ CIRCLE = Route("GET /v1/circles/{circle}", NOTHING, Circle, "Show a circle")
 NEW_CIRCLE = Route("POST /v1/circles/{circle}/new", CircleRequest, Circle, "Make a circle; ignores `past`")
 ADD_TO_CIRCLE = Route("POST /v1/circles/{circle}/add", CircleRequest, Circle, "Add people")
 REMOVE_FROM_CIRCLE = Route("POST /v1/circles/{circle}/remove", CircleRequest, Circle, "Remove people")
+NAME_ADMINS = Route("POST /v1/circles/{circle}/admin", CircleRequest, Circle, "Make members admins")
+END_LINKS = Route("POST /v1/circles/{circle}/unlink", NOTHING, Circle, "End all links into a circle")
 ACCEPT_IN_CIRCLE = Route(
     "POST /v1/circles/{circle}/accept", CircleRequest, Circle, "Accept late changes by former members"
 )
 DELETE_CIRCLE = Route("POST /v1/circles/{circle}/delete", NOTHING, Circle, "Delete an own circle")
-LEAVE_CIRCLE = Route("POST /v1/circles/{circle}/leave", NOTHING, Circle, "Leave another person's circle")
+LEAVE_CIRCLE = Route(
+    "POST /v1/circles/{circle}/leave", CircleRequest, Circle, "Leave a circle; reads only `yes`"
+)
 JOIN_CIRCLE = Route("POST /v1/circles/{circle}/join", NOTHING, Circle, "Join another person's circle")

@@ -8,14 +8,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from hashlib import blake2b
 
-from pkn_protocol.invitations.invitation import PIN_BYTES, Invitation
+from pkn_protocol.invitations.invitation import MOST_ADDRESSES, PIN_BYTES, Address, Invitation
 from pkn_protocol.records.cbor import decode, encode
-from pkn_protocol.records.fields import BadField, Fields, checked_list
+from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_list, checked_text
 from pkn_protocol.records.limits import AUDIENCE_BYTES
 from pkn_protocol.records.signing import SEED_BYTES, Ed25519Key, verify
 
 _CONTEXT = b"pkn link proof 1"
 _MOST_BLOCKS = 1024
+_HOST_BYTES = 64
 
 
 def link_key(secret: bytes) -> Ed25519Key:
@@ -47,12 +48,31 @@ def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
 
 def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
     """Read what `write_welcome` wrote. Raises BadEncoding, or BadField, also for another circle."""
-    fields = Fields(decode(data, most_bytes=len(data)))
-    circle = fields.text("circle", AUDIENCE_BYTES)
-    if pin_of(link.secret, circle) != link.pin:
-        raise BadField("circle: not that of the link")
+    circle, fields = _about(data, link)
     listed = checked_list(fields.take("records"), "records", 0, _MOST_BLOCKS)
     blocks = [one for one in listed if isinstance(one, bytes)]
     if len(blocks) != len(listed):
         raise BadField("records: not all are bytes")
     return circle, blocks
+
+
+def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
+    """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
+    return encode({"circle": circle, "admins": [[one.host, one.port] for one in admins[:MOST_ADDRESSES]]})
+
+
+def read_referral(data: bytes, link: Invitation) -> list[Address]:
+    """Read the addresses of admins. Raises BadEncoding, or BadField, also for another circle."""
+    listed = checked_list(_about(data, link)[1].take("admins"), "admins", 0, MOST_ADDRESSES)
+    return [
+        Address(checked_text(host, "admins", _HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))
+        for host, port in (checked_list(one, "admins", 2, 2) for one in listed)
+    ]
+
+
+def _about(data: bytes, link: Invitation) -> tuple[str, Fields]:
+    fields = Fields(decode(data, most_bytes=len(data)))
+    circle = fields.text("circle", AUDIENCE_BYTES)
+    if pin_of(link.secret, circle) != link.pin:
+        raise BadField("circle: not that of the link")
+    return circle, fields

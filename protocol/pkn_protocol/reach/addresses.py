@@ -101,6 +101,18 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
     ]
 
 
+def may_follow(host: str, port: int, *, named_at: str) -> bool:
+    """Tell whether an address is dialled that a peer at another one names: it must not lie further inside."""
+    ip, source = _parsed(host), _parsed(named_at)
+    if ip is None or (port < _LEAST_PORT and port != _TLS_PORT):
+        return False
+    if is_public(host):
+        return True
+    if source is None or is_public(named_at) or ip.is_link_local or ip.is_multicast or ip.is_unspecified:
+        return False
+    return source.is_loopback if ip.is_loopback else isinstance(ip, IPv4Address)
+
+
 def _ipv4(hosts: Iterable[str]) -> set[str]:
     return {host for host in hosts if not is_ipv6(host)}
 

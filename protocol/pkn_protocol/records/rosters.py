@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from base64 import b32encode
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from hashlib import blake2b
 from unicodedata import normalize
 
@@ -60,6 +61,8 @@ class Roster:
     start: int = 0
     names: Mapping[AuthorId, str] = field(default_factory=dict)
     quit: int = 0
+    changes: Cid | None = None
+    """The newest change that this roster repeats, in a circle with several admins."""
 
     @property
     def circle(self) -> str:
@@ -72,7 +75,7 @@ class Roster:
         return (self.time, self.id)
 
 
-@value_class
+@dataclass(frozen=True)
 class NamedCircle:
     """A circle as the known rosters make it. `last` is the one that counts; `epochs` has the number of each
     known epoch by its tag. `is_forked`: `last` was written without knowledge of another device's change, and
@@ -89,6 +92,8 @@ class NamedCircle:
     """The times at which the owner removed people."""
     former: frozenset[AuthorId] = frozenset()
     """The people who were in the circle and are not now."""
+    has_changes: bool = False
+    """Changes have taken the place of the rosters."""
 
     @property
     def id(self) -> str:
@@ -103,14 +108,26 @@ class NamedCircle:
     def name(self) -> str:
         return self.last.name
 
-    @property
+    @cached_property
     def members(self) -> frozenset[AuthorId]:
         """The people beside the owner."""
         return frozenset(self.last.members)
 
-    @property
+    @cached_property
     def people(self) -> frozenset[AuthorId]:
         return self.members | {self.owner}
+
+    @property
+    def admins(self) -> frozenset[AuthorId]:
+        return frozenset() if self.has_changes else self.removers
+
+    @property
+    def removers(self) -> frozenset[AuthorId]:
+        """The people who are or were admins."""
+        return frozenset({self.owner})
+
+    def has_past(self, person: AuthorId) -> bool:
+        return person in self.people and self.last.members.get(person, 0) <= self.last.start
 
     def readable_by(self, person: AuthorId) -> list[bytes]:
         """The tags of the epochs whose keys somebody may have, newest first."""
@@ -162,6 +179,7 @@ def seal_roster(
     start: int = 0,
     names: Mapping[AuthorId, str] | None = None,
     quit_at: int = 0,
+    changes: Cid | None = None,
 ) -> bytes:
     """The field `roster` of a grant; `nonce`: 24 random bytes.
 
@@ -176,6 +194,8 @@ def seal_roster(
         optional["start"] = start
     if names:
         optional["names"] = "/".join(member_name(names.get(one, "")) for one in (owner, *sorted(members)))
+    if changes is not None:
+        optional["changes"] = changes
     if quit_at:
         optional["quit"] = quit_at
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
@@ -211,8 +231,9 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
     if not is_circle_name(name) or len(listed) % _ENTRY_BYTES:
         return None
     members = {AuthorId(one[:KEY_BYTES]): int.from_bytes(one[KEY_BYTES:], "big") for one in entries}
-    # Earlier programs ignore these two fields, so a bad one must not make the roster count as absent.
+    # Earlier programs ignore these fields, so a bad one must not make the roster count as absent.
     names, quit_at = _names(fields.take("names"), [grant.author, *members]), fields.take("quit")
+    changes = fields.take("changes")
     members.pop(grant.author, None)
     return Roster(
         grant.author,
@@ -226,6 +247,7 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         start,
         names,
         quit_at if isinstance(quit_at, int) else 0,
+        Cid(changes) if isinstance(changes, bytes) else None,
     )
 
 
@@ -261,6 +283,7 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
             leavers=_leavers(since_start, last, quits) if quits else {},
             removals=frozenset({time for one in known for time in one.membership.left.values()} - quits),
             former=frozenset(person for one in since_start for person in one.members).difference(members),
+            has_changes=any(one.changes is not None for one in known),
         )
     return found
 

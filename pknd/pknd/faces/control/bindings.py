@@ -179,6 +179,8 @@ def _people(router: Router, to: Services) -> None:
     bind(circles.NEW_CIRCLE, to.circles.new)
     bind(circles.ADD_TO_CIRCLE, to.circles.add)
     bind(circles.REMOVE_FROM_CIRCLE, to.circles.remove)
+    bind(circles.NAME_ADMINS, to.circles.admin)
+    bind(circles.END_LINKS, to.circles.unlink)
     bind(circles.ACCEPT_IN_CIRCLE, to.circles.accept)
     bind(circles.DELETE_CIRCLE, to.circles.delete)
     bind(circles.LEAVE_CIRCLE, to.circles.leave)

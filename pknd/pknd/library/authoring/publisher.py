@@ -20,7 +20,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record, Unknown
-from pkn_protocol.records.rosters import name_in, named_circles
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -40,9 +40,12 @@ from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.media import described, keep_text
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
+from pknd.social.people.service import People
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
 from pknd.social.trust.former_readers import ingest_own
-from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.social.trust.team_keys import circle_key, last_key
+from pknd.social.trust.team_writer import TeamWriter
+from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
@@ -51,7 +54,9 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.versions import head_times
-from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.teams import (
+    known_circle,
+)
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_page
 
@@ -121,7 +126,7 @@ class Publisher:
         self,
         env: Environment,
         config: ConfigFile,
-        people: CurrentView,
+        people: People,
         media: MediaReader,
         *,
         announce: Callable[[Sequence[Record]], None],
@@ -337,6 +342,10 @@ class Publisher:
         known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
         if known is not None:
             return known
+        if name_in(audience) is not None:
+            made = await self._env.store.write(lambda db: TeamWriter(db, self._env, audience).key())
+            await self._people.circles_changed(())
+            return made
         members = self._people.view.readers(audience)
         epoch, grants = await self._env.store.write(
             lambda db: current_epoch(db, self._env, audience, members)
@@ -435,21 +444,25 @@ class Publisher:
             ) from error
 
 
-def _circle_key(db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool) -> EpochKey:
-    """Get the key that the members of a named circle write under.
+def _circle_key(
+    db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
+) -> EpochKey | None:
+    """Get the key that the members of a named circle write under; None where it has to be made.
 
     Raises:
         DomainError: the user is not in the circle.
     """
-    circle = view.circles.get(audience) or (named_circles(rosters(db)).get(audience) if has_left else None)
-    epoch = None if circle is None else epoch_of(db, circle.last.tag)
+    if audience in view.circles:
+        return circle_key(db, view.circles[audience])
+    circle = known_circle(db, audience) if has_left else None
+    epoch = None if circle is None else last_key(db, circle)
     if epoch is None:
         raise DomainError(
             ErrorCode.CONFLICT,
             f"you are not in the circle {name_in(audience)!r}",
             NextStep(Step.LIST_CIRCLES),
         )
-    return epoch.key
+    return epoch
 
 
 def _arrival(made: Made) -> Arrival:

@@ -17,7 +17,6 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.removed_devices import is_listed, removal_notices, removed_at
-from pknd.storage.store.social.circles import rosters
 from pknd.storage.store.social.own_settings import (
     HeldSetting,
     held_settings,
@@ -26,6 +25,9 @@ from pknd.storage.store.social.own_settings import (
     undo_void_settings,
 )
 from pknd.storage.store.social.people import devices_of, opinions
+from pknd.storage.store.social.teams import (
+    circle_people,
+)
 
 _SAFE_CONFIG = {"default_audience": b"private"}
 """Values in place of a thief's. Other settings go back to their defaults."""
@@ -94,8 +96,7 @@ class OwnState:
             " WHERE said.author = ?1",
             (me,),
         )
-        members = {member for roster in rosters(db) for member in (roster.owner, *roster.members)}
-        others = removal_notices(db, (members | opinions(db).keys()) - {me})
+        others = removal_notices(db, (circle_people(db) | opinions(db).keys()) - {me})
         return [*(block for (block,) in own), *others, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:

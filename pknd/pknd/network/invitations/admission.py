@@ -12,7 +12,6 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.invitations.links import link_key, proves_link
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
@@ -20,7 +19,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.network.invitations.leaving import answer_member
-from pknd.network.invitations.links import LinkHost
+from pknd.network.invitations.links import LinkHost, proved_circle
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
@@ -84,9 +83,11 @@ class Host:
     async def _answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
             if isinstance(message, m.Join):
-                saved = await self._env.store.read(lambda db: _proved(db, peer.transcript, message))
-                if saved is not None and saved.circle is not None:
-                    return await self._links.answer(saved, peer, message.name)
+                circle = await self._env.store.read(
+                    lambda db: proved_circle(db, self._env.keys.author, peer.transcript, message)
+                )
+                if circle is not None:
+                    return await self._links.answer(circle, peer, message)
             async with self._turn:
                 if isinstance(message, m.Seat):
                     return await answer_member(self._env, self._people, peer.author, message)
@@ -156,11 +157,9 @@ def _proved(db: sqlite3.Connection, transcript: bytes, message: m.Join) -> Saved
     """Find the invitation whose secret the guest has proved."""
     for saved in saved_invitations(db, own=True):
         content = saved.content
-        if content.kind is Kind.CIRCLE:
-            public = link_key(content.secret).public
-            if public == message.proof and proves_link(public, transcript, message.data):
-                return saved
-        elif compare_digest(proof_of(content.kind, content.secret, transcript), message.proof):
+        if content.kind is not Kind.CIRCLE and compare_digest(
+            proof_of(content.kind, content.secret, transcript), message.proof
+        ):
             return saved
     return None
 

@@ -12,7 +12,14 @@ from typing import Protocol
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.invitations import Unreached
-from pkn_protocol.invitations.invitation import MINUTE_MS, REMEMBERED_MS, Invitation, Kind
+from pkn_protocol.invitations.invitation import (
+    MINUTE_MS,
+    MOST_ADDRESSES,
+    REMEMBERED_MS,
+    Address,
+    Invitation,
+    Kind,
+)
 from pkn_protocol.invitations.links import link_proof
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId
@@ -25,7 +32,7 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.invitations.admission import Spend, trust_by_invitation
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.invitations.links import enter_circle
+from pknd.network.invitations.links import enter_circle, referred_to
 from pknd.network.invitations.reaching import (
     ENDED_EARLY,
     InviterNotReached,
@@ -34,6 +41,7 @@ from pknd.network.invitations.reaching import (
     is_at,
 )
 from pknd.network.peers.service import join_address
+from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
@@ -116,6 +124,8 @@ class Attempt:
     ended: str | None = None
     inviter: AuthorId | None = None
     circle: str | None = None
+    admins: tuple[Address, ...] = ()
+    """Addresses that members have named for a link."""
     round_over: asyncio.Event = field(default_factory=asyncio.Event)
 
     def hurry(self, now: float) -> None:
@@ -141,6 +151,7 @@ class Joining:
         people: People,
         network: Network,
         introducers: Introducers,
+        changes: ChangeExchange,
         acceptances: Mapping[Kind, Acceptance],
         *,
         reached: Callable[[Link], Awaitable[None]],
@@ -149,6 +160,7 @@ class Joining:
         self._people = people
         self._network = network
         self._introducers = introducers
+        self._changes = changes
         self._acceptances = acceptances
         self._reached = reached
         self.attempts: dict[int, Attempt] = {}
@@ -176,7 +188,8 @@ class Joining:
         for attempt in self.attempts.values():
             # A try notices its own connection by itself.
             own = attempt.trying and link.outbound
-            if attempt.content.is_by(link.peer.author) and not own and not attempt.is_over:
+            may_admit = attempt.content.kind is Kind.CIRCLE or attempt.content.is_by(link.peer.author)
+            if may_admit and not own and not attempt.is_over:
                 attempt.hurry(self._env.monotonic())
                 self._wake.set()
 
@@ -251,17 +264,48 @@ class Joining:
         log.event("invitation.accepted", number=saved.number, device=link.peer.device.hex()[:16])
 
     async def _ask_other_hosts(self, attempt: Attempt) -> bool:
-        """Ask other people at the addresses of a link. Their records can admit us; a refusal ends nothing."""
-        for link in list(self._network.links.values()):
-            if is_at(link, attempt.content) and not attempt.content.is_by(link.peer.author):
-                with contextlib.suppress(InviterNotReached):
-                    if await self._enter(attempt, link, await self._ask(attempt, link)):
-                        await self._reached(link)
-                        return True
-        return False
+        """Ask all connected machines, and then the admins whom they name. Return whether the tries are over.
+
+        Any of them may be an admin: one at an address of the link, or one found on the local network.
+        """
+        content, asked, refusals = (
+            attempt.content,
+            set(connected_inviters(self._network, attempt.content)),
+            [],
+        )
+
+        async def ask(link: Link) -> None:
+            with contextlib.suppress(InviterNotReached):
+                reply = await self._ask(attempt, link)
+                if reply.state is not m.JoinState.ADMITTED:
+                    if referred_to(content, link, reply) is not None:
+                        refusals.append(_REASONS[reply.state])
+                elif not attempt.is_over and await self._enter(attempt, link, reply):
+                    await self._reached(link)
+
+        async def ask_all() -> None:
+            links = set(self._network.links.values()) - asked
+            asked.update(links)
+            await asyncio.gather(*map(ask, links))
+
+        await ask_all()
+        if attempt.admins and not attempt.is_over:
+            with contextlib.suppress(InviterNotReached):
+                named = replace(content, addresses=attempt.admins, introducers=())
+                await dial_inviter(self._network, self._introducers.dial_through, named)
+            await ask_all()
+        if refusals and not attempt.is_over:
+            await self._end(attempt, refusals[0])
+        return attempt.is_over
 
     async def _enter(self, attempt: Attempt, link: Link, reply: m.Joined) -> bool:
-        attempt.circle = await enter_circle(self._env, self._people, attempt.saved, link, reply.data)
+        try:
+            circle = await enter_circle(
+                self._env, self._people, self._changes, attempt.saved, link, reply.data
+            )
+        except (LinkClosed, TimeoutError):
+            raise InviterNotReached((Unreached(join_address(*link.remote), ENDED_EARLY),)) from None
+        attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
             attempt.problems, attempt.inviter = (), link.peer.author
         return attempt.circle is not None
@@ -304,6 +348,9 @@ class Joining:
                 return reply
             old = not isinstance(reply, m.Joined)
             problem = _TOO_OLD if old else "pknd there has a fault or is paused, as its log shows"
+            if isinstance(reply, m.Joined) and (admins := referred_to(content, link, reply)) is not None:
+                attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
+                problem = "pknd there cannot admit you now, and no other admin was reached"
         raise InviterNotReached((Unreached(join_address(*link.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:

@@ -7,22 +7,45 @@ import sqlite3
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
-from pkn_protocol.invitations.links import read_welcome, write_welcome
+from pkn_protocol.invitations.invitation import Address, Invitation
+from pkn_protocol.invitations.links import (
+    proves_link,
+    read_referral,
+    read_welcome,
+    write_referral,
+    write_welcome,
+)
+from pkn_protocol.reach.addresses import may_follow
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import named_circles
+from pkn_protocol.records.rosters import NamedCircle
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
+from pknd.network.peers.service import parse_address
+from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
 from pknd.social.people.service import People
 from pknd.social.trust.named_circles import keys_for
-from pknd.social.trust.seats import admit_guest, managed_circle
+from pknd.social.trust.seats import admit_guest, link_of, managed_circle
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.social.circles import choose_circle, rosters
-from pknd.storage.store.social.invitations import SavedInvitation, find_invitation, note_circle, note_joined
+from pknd.storage.store.social.circle_members import noted_circles
+from pknd.storage.store.social.circles import choose_circle
+from pknd.storage.store.social.invitations import (
+    SavedInvitation,
+    note_circle,
+    note_joined,
+    saved_invitations,
+)
+from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.teams import (
+    known_circle,
+    team_of,
+    teams,
+)
 
 _ANNOUNCE_SECONDS = 2.0
 """A guest's answer waits at most so long for the members to be told, and a crowd is gathered so long."""
@@ -34,42 +57,82 @@ class LinkHost:
     def __init__(self, env: Environment, people: People) -> None:
         self._env = env
         self._people = people
-        self._unannounced: list[Record] = []
+        self._unannounced: list[tuple[str, list[Record]]] = []
         self._tasks = Tasks()
         self._announcing = asyncio.Lock()
 
-    async def answer(self, saved: SavedInvitation, peer: PeerAuthenticated, name: str) -> m.Joined:
-        """Decide on a guest who has proved a link."""
-        env, audience = self._env, saved.circle or ""
+    async def answer(self, audience: str, peer: PeerAuthenticated, request: m.Join) -> m.Joined:
+        """Decide on a guest who has proved a link into a circle."""
+        env = self._env
 
-        def decide(db: sqlite3.Connection) -> tuple[m.JoinState, list[Record], list[bytes]]:
-            if find_invitation(db, saved.number) is None:
-                return m.JoinState.UNKNOWN, [], []
-            state, grants = admit_guest(db, env, saved, peer.author, name)
-            return state, grants, _newest_key(db, env, audience, peer)
+        def decide(db: sqlite3.Connection) -> tuple[m.Joined, list[Record] | None]:
+            state, records = admit_guest(db, env, audience, request.proof, peer.author, request.name)
+            if state is m.JoinState.ADMITTED:
+                data = write_welcome(audience, _newest_key(db, env, audience, peer))
+            else:
+                others = admin_addresses(db, audience) if state is m.JoinState.NOT_NOW else []
+                data = write_referral(audience, others)
+            return m.Joined(state, data=data), records
 
-        state, grants, blocks = await env.store.write(decide)
-        log.event(
-            "invitation.link", number=saved.number, state=state.name.lower(), device=peer.device.hex()[:16]
-        )
-        if grants:
-            await asyncio.wait([self._tasks.begin(self._announce(grants))], timeout=_ANNOUNCE_SECONDS)
-        if state is not m.JoinState.ADMITTED:
-            return m.Joined(state)
-        if not blocks or not self._people.may_get_key(audience, peer.author):
+        reply, records = await env.store.write(decide)
+        log.event("invitation.link", state=reply.state.name.lower(), device=peer.device.hex()[:16])
+        if records is not None:
+            await asyncio.wait(
+                [self._tasks.begin(self._announce(audience, records))], timeout=_ANNOUNCE_SECONDS
+            )
+        if reply.state is m.JoinState.ADMITTED and not self._people.may_get_key(audience, peer.author):
             return m.Joined(m.JoinState.NOT_NOW)
-        return m.Joined(state, data=write_welcome(audience, blocks))
+        return reply
 
-    async def _announce(self, grants: list[Record]) -> None:
-        """Tell the members of new rosters. That is work on every connection, so a crowd shares one turn."""
-        self._unannounced += grants
+    async def _announce(self, audience: str, records: list[Record]) -> None:
+        """Tell the members of a guest. That is work on every connection, so a crowd shares one turn."""
+        self._unannounced.append((audience, records))
         async with self._announcing:
-            if len(self._unannounced) > len(grants):
+            if len(self._unannounced) > 1:
                 await asyncio.sleep(_ANNOUNCE_SECONDS)
             due, self._unannounced = self._unannounced, []
             if due:
-                await self._people.circles_changed(due)
-                await self._people.release_keys(due)
+                await self._people.circles_changed([one for _, written in due for one in written])
+                await self._people.release_circles({circle for circle, _ in due})
+
+
+def proved_circle(db: sqlite3.Connection, me: AuthorId, transcript: bytes, request: m.Join) -> str | None:
+    """Find the circle whose link a guest has proved, whichever admin made it."""
+    own = [
+        one.circle
+        for one in saved_invitations(db, own=True)
+        if one.circle and link_of(one).key == request.proof
+    ]
+    found = own or [team.id for team in teams(db).values() if request.proof in team.links]
+    # A stranger's circle may repeat the public key.
+    found.sort(key=lambda circle: not noted_circles(db, me).get(circle))
+    return found[0] if found and proves_link(request.proof, transcript, request.data) else None
+
+
+def admin_addresses(db: sqlite3.Connection, audience: str) -> list[Address]:
+    """List where the other machines that admit guests were last reached, the latest first."""
+    team = team_of(db, audience)
+    return [
+        Address(*parse_address(one.addresses[0]))
+        for one in peers(db)
+        if team
+        and one.author in team.admins
+        and one.addresses
+        and (one.author, one.device) not in team.log.lost
+    ]
+
+
+def referred_to(link: Invitation, host: Link, reply: m.Joined) -> list[Address] | None:
+    """Read the admins to dial from a refusal; None unless the host knows the link's circle."""
+    try:
+        named = read_referral(reply.data, link)
+    except (BadEncoding, BadField):
+        return None
+    return [
+        one
+        for one in named
+        if may_follow(one.host, one.port, named_at="" if host.is_relayed else host.address)
+    ]
 
 
 def _newest_key(
@@ -77,23 +140,30 @@ def _newest_key(
 ) -> list[bytes]:
     """Give a member the last roster and its key. The older ones follow on any connection."""
     circle = managed_circle(db, env.keys.author, audience)
-    if circle is None or removed_at(db, peer.author, peer.device) is not None:
+    if not isinstance(circle, NamedCircle) or removed_at(db, peer.author, peer.device) is not None:
         return []
     return list(keys_for(db, env, circle, circle.readable_by(peer.author)[:1], peer.device))
 
 
 async def enter_circle(
-    env: Environment, people: People, saved: SavedInvitation, host: Link, data: bytes
+    env: Environment, people: People, changes: ChangeExchange, saved: SavedInvitation, host: Link, data: bytes
 ) -> str | None:
-    """Join the circle of a link, and return its audience; None if the host's records do not let us in."""
+    """Join the circle of a link, and return its audience; None if the host's records do not let us in.
+
+    Raises:
+        LinkClosed, TimeoutError.
+    """
     try:
         audience, blocks = read_welcome(data, saved.content)
     except (BadEncoding, BadField):
         return None
-    await GrantKeeper(env, people).take(blocks, host)
+    if blocks:
+        await GrantKeeper(env, people).take(blocks, host)
+    else:
+        await changes.pull(host, audience, wanted=True)
 
     def join(db: sqlite3.Connection) -> bool:
-        circle = named_circles(rosters(db)).get(audience)
+        circle = known_circle(db, audience)
         if circle is None or env.keys.author not in circle.people:
             return False
         choose_circle(db, audience, is_in=True)

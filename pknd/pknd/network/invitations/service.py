@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from pkn_protocol.control import invitations as shapes
@@ -26,12 +26,14 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local
 from pknd.network.invitations.introducers import Introducers
+from pknd.network.invitations.links import admin_addresses
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.people.petnames import checked_petname
+from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label, find_own_circle
-from pknd.social.trust.seats import is_suspended, link_basis
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.seats import end_link, is_suspended, link_basis, link_of
+from pknd.social.trust.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
@@ -42,9 +44,14 @@ from pknd.storage.store.social.invitations import (
     save_invitation,
     saved_invitations,
 )
+from pknd.storage.store.social.teams import (
+    team_of,
+)
 
 DEFAULT_MINUTES = 7 * 24 * 60
 MOST_MINUTES = 366 * 24 * 60
+_ADMINS_FIRST = 2
+"""Other admins whose addresses go into a link before the further ones of this machine."""
 MOST_SAVED = 256
 """Invitations, used and expired ones included. Each guest's proof is compared with all."""
 
@@ -55,16 +62,18 @@ class InvitationDesk:
     def __init__(
         self,
         env: Environment,
-        people: CurrentView,
+        people: People,
         addresses: Callable[[], tuple[Address, ...]],
         introducers: Introducers,
         mapper: PortMapper,
+        compare: Callable[[str], Awaitable[object]],
     ) -> None:
         self._env = env
         self._people = people
         self._addresses = addresses
         self._introducers = introducers
         self._mapper = mapper
+        self._compare = compare
 
     async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
         """Make an invitation.
@@ -96,12 +105,13 @@ class InvitationDesk:
         own = self._addresses()
         first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()), pin=pin)
         introducers = fitting_introducers(self._introducers.available(), first, pin)
+        admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,
             hash_key(self._env.keys.author),
             secret,
             (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
-            fitting_addresses((*first, *own), introducers, pin),
+            fitting_addresses((*first, *admins[:_ADMINS_FIRST], *own, *admins), introducers, pin),
             introducers,
             pin,
         )
@@ -124,6 +134,8 @@ class InvitationDesk:
             if circle is not None:
                 saved = replace(saved, circle=circle, basis=link_basis(db, self._env.keys.author, circle))
                 note_circle(db, saved.number, circle, saved.basis)
+                if team_of(db, circle) is not None:
+                    TeamWriter(db, self._env, circle).write(link_of(saved))
             return saved
 
         made = await self._change(work)
@@ -150,6 +162,7 @@ class InvitationDesk:
                     f"there is no invitation {number}",
                     NextStep(Step.LIST_INVITATIONS),
                 )
+            end_link(db, self._env, found)
             remove_invitation(db, number)
             return found
 
@@ -157,6 +170,9 @@ class InvitationDesk:
 
     async def _change(self, work: Callable[[sqlite3.Connection], SavedInvitation]) -> shapes.Invitation:
         saved = await self._env.store.write(work)
+        if saved.circle and saved.circle in self._people.view.teams:
+            await self._people.refresh()
+            await self._compare(saved.circle)
         if saved.content.introducers:
             await self._introducers.invitations_changed()
         await self._mapper.need_changed()

@@ -13,18 +13,23 @@ from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, o
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
-from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle
+from pkn_protocol.records.rosters import ROSTER_FIELD
+from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.peer_link import PeerLink
 from pknd.social.people.service import People
 from pknd.social.trust.circles import TRUSTED, granted_devices, known_epoch
 from pknd.social.trust.named_circles import farewells_for, keys_for, take_rosters
+from pknd.social.trust.team_rosters import knows_only_rosters
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.removed_devices import is_void, removal_notices, removed_at
-from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants, rosters
+from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants
+from pknd.storage.store.social.teams import (
+    circle_people,
+)
 
 _MOST_STORED = 16
 """Grants that are tried for one bundle: enough for 2,048 devices."""
@@ -52,7 +57,7 @@ class GrantKeeper:
             return []
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
-            for circle in sorted(circles):
+            for circle in sorted(circles - view.teams.keys()):
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self._grants_of(circle, link.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
@@ -60,6 +65,8 @@ class GrantKeeper:
         for named in self._people.view.circles.values():
             if author in named.people:
                 concerned |= named.people
+            if isinstance(named, Team) and not knows_only_rosters(link.peer.agent):
+                continue
             tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
             if tags and self._people.may_get_key(named.id, author):
                 found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
@@ -77,7 +84,7 @@ class GrantKeeper:
 
         return await self._env.store.read(with_removals)
 
-    async def _keys_of(self, circle: NamedCircle, tags: Sequence[bytes], device: DeviceId) -> list[bytes]:
+    async def _keys_of(self, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId) -> list[bytes]:
         return await self._env.store.read(lambda db: list(keys_for(db, self._env, circle, tags, device)))
 
     async def _grants_of(self, circle: str, device: DeviceId) -> Sequence[Record]:
@@ -188,7 +195,7 @@ def _take_removals(
     """Store the device retractions of `known` people and of members of circles; whether one was new."""
     removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
     if removals:
-        known |= {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
+        known |= circle_people(db)
     return Status.ADDED in [ingest(db, one, now=now).status for one in removals if one.author in known]
 
 

@@ -37,7 +37,7 @@ async def send_late_retractions(
     sent: set[Cid] = set()
     await peer.proofs_heard.wait()
     while True:
-        holders = await store.read(key_holders)
+        holders = await store.read(partial(key_holders, only=author))
         tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
         if tags:
             sent, blocks = await store.read(partial(_unsent, tags=tags, sent=sent))

@@ -501,8 +501,9 @@ class Sync:
         found = {}
         for tag, epoch in self._epochs.items():
             if (circle := named.get(tag)) is not None:
+                owner = circle.owner if circle.owner in circle.people else view.me
                 found[tag] = Circle(
-                    epoch.key, circle.owner, circle.members, open=True, former=view.former_members(circle.id)
+                    epoch.key, owner, circle.members, open=True, former=view.former_members(circle.id)
                 )
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)

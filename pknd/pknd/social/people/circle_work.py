@@ -66,7 +66,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             alerts.append(
                 Alert("circle-full", f"{name} does not fit into max_disk, so {missing} are missing", more)
             )
-        if view.me in view.removers(audience) and _withheld(db, view, audience):
+        if view.me in circle.admins and _withheld(db, view, audience):
             text = f"{name} has late changes by former members, which count only if you accept them"
             alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
     return alerts

@@ -26,31 +26,41 @@ from pkn_protocol.records.rosters import (
     named_circle,
     named_circles,
 )
+from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.social.people.circle_work import circle_work
 from pknd.social.people.references import find_person
 from pknd.social.people.service import People
+from pknd.social.people.teams import TeamActs, check_size
 from pknd.social.trust.audiences import circle_label, circles_called, find_circle, find_own_circle
 from pknd.social.trust.departures import write_departure, writing_key
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
-from pknd.social.trust.seats import is_suspended
+from pknd.social.trust.seats import note_leaving, open_links
+from pknd.social.trust.team_rosters import outdated
+from pknd.social.trust.team_writer import TeamWriter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import choose_circle, items_in, rosters
-from pknd.storage.store.social.invitations import saved_invitations
+from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
+from pknd.storage.store.social.teams import (
+    known_circle,
+    roster_circles,
+)
 
 _ROSTER_SECONDS = 5.0
 """The user waits so long for the roster of an owner who has let them come back."""
+_UNCONFIRMED = CircleRequest()
 
 
 class NamedCircles:
     """The circles that the user made, or was added to."""
 
     def __init__(self, env: Environment, people: People) -> None:
-        self.tell_owner: Callable[[AuthorId, Seat], Awaitable[JoinState]]
+        self.teams = TeamActs(env, people)
+        self.tell_admin: Callable[[AnyCircle, Seat], Awaitable[JoinState]]
         """Set by the network."""
         self._refreshed = Wakeup()
         people.refreshed.add(self._refreshed.set)
@@ -62,7 +72,10 @@ class NamedCircles:
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Circles:
-            known = [*view.circles.values(), *(one for one in view.offered.values() if one.owner != view.me)]
+            known = [
+                *view.circles.values(),
+                *(one for one in view.offered.values() if _is_offered(view, one)),
+            ]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
             return Circles(tuple(shown_circle(db, view, one) for one in known))
 
@@ -74,7 +87,8 @@ class NamedCircles:
 
         def work(db: sqlite3.Connection) -> Circle:
             kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
-            return replace(shown_circle(db, view, found), work=kept)
+            links = len(open_links(db, view.me, found, self._env.now()))
+            return replace(shown_circle(db, view, found), work=kept, links=links)
 
         return await self._env.store.read(work)
 
@@ -90,25 +104,78 @@ class NamedCircles:
                 "choose another name, or add people to it",
             )
 
+        people = await self._env.store.read(lambda db: _found(db, view, request.people))
+        check_size(len(people) + 1)
+
         def work(db: sqlite3.Connection) -> list[Record]:
             if holder_of_petname(db, name) is not None:
                 raise DomainError(ErrorCode.CONFLICT, f"you call a person {name!r}", "choose another name")
-            people = _found(db, view, request.people)
-            _check_number(len(people))
+            earlier = known_circle(db, named_circle(view.me, name))
+            if isinstance(earlier, Team) or (earlier is not None and earlier.has_changes):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{name!r} is the name of a team that you founded",
+                    "choose another name",
+                )
             # One of this name may have been deleted: its earlier epochs are not for the new members.
             number = next_number(named_circles(rosters(db)).get(named_circle(view.me, name)))
             choose_circle(db, named_circle(view.me, name), is_in=True)
-            return write_roster(db, self._env, name, dict.fromkeys(people, number), begin=True, start=number)
+            return write_roster(
+                db,
+                self._env,
+                name,
+                dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number),
+                begin=True,
+                start=number,
+            )
 
         await self._change(work)
+        if len(people) > MOST_MEMBERS:
+            await self.add(name, replace(request, past=True, name=None))
         return await self.circle(name)
+
+    async def admin(self, ref: str, request: CircleRequest) -> Circle:
+        """Make members admins."""
+        circle = find_own_circle(self._people.view, ref)
+        warnings = await self.teams.promote(circle, await self._named(request))
+        shown = await self.circle(ref)
+        if shown.links:
+            warnings.append(
+                "earlier links find them only on the local network or through you; make a new link"
+            )
+        return replace(shown, warnings=tuple(warnings))
+
+    async def unlink(self, ref: str) -> Circle:
+        """End all links into a circle, those of other admins too."""
+        circle = find_own_circle(self._people.view, ref)
+        if isinstance(circle, Team):
+            await self.teams.end_links(circle)
+
+        def work(db: sqlite3.Connection) -> list[Record]:
+            for saved in saved_invitations(db, own=True):
+                if saved.circle == circle.id:
+                    remove_invitation(db, saved.number)
+            return []
+
+        await self._change(work)
+        return _with_warning(await self.circle(ref), "its links no longer work")
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
         """Add people to an own circle. They read what comes from now on, and with `past` what is there."""
         if request.name is not None and len(request.people) != 1:
             raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
         name = None if request.name is None else _checked_member_name(request.name)
-        if name is not None and not request.past and await self._is_member(ref, request.people[0]):
+        known, named = find_own_circle(self._people.view, ref), await self._named(request)
+        renames = name is not None and not request.past and named[0] in known.people
+        said = (
+            "they can read what is in the circle already"
+            if request.past
+            else "they read what comes from now on; --past gives them what is there already, too"
+        )
+        if isinstance(known, Team) or len(known.members.union(named)) > MOST_MEMBERS:
+            warnings = await self.teams.add(known, named, request, name)
+            return replace(await self.circle(ref), warnings=() if renames else (said, *warnings))
+        if renames:
             return await self._change_members(
                 ref, request.people, lambda circle, _: circle.last.members, begin=False, name=name
             )
@@ -118,16 +185,10 @@ class NamedCircles:
                 gains_past = request.past and circle.last.members.get(person, 0) > circle.last.start
                 if person in circle.people and not gains_past:
                     raise self._conflict(f"{self._called(person)} is already in {circle.name}")
-            _check_number(len(circle.members.union(people)))
             first = circle.last.start if request.past else next_number(circle)
             return {**circle.last.members, **dict.fromkeys(people, first)}
 
         found = await self._change_members(ref, request.people, members, begin=not request.past, name=name)
-        said = (
-            "they can read what is in the circle already"
-            if request.past
-            else "they read what comes from now on; --past gives them what is there already, too"
-        )
         return _with_warning(found, said)
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
@@ -139,39 +200,43 @@ class NamedCircles:
                     raise self._conflict(f"{self._called(person)} is not in {circle.name}")
             return {one: first for one, first in circle.last.members.items() if one not in people}
 
-        view = self._people.view
-        audience = find_own_circle(view, ref).id
-        warnings = await self._env.store.read(
-            lambda db: list(self._after_removal(db, audience, _found(db, view, request.people)))
-        )
+        known = find_own_circle(self._people.view, ref)
+        named = await self._named(request, blocked=isinstance(known, Team))
+        warnings = await self._env.store.read(lambda db: list(self._after_removal(db, known, named)))
+        if isinstance(known, Team):
+            warnings += await self.teams.remove(known, named, yes=request.yes)
+            return replace(await self.circle(ref), warnings=tuple(warnings))
         found = await self._change_members(ref, request.people, members, begin=True)
         return replace(found, warnings=tuple(warnings))
 
     def _after_removal(
-        self, db: sqlite3.Connection, audience: str, people: Sequence[AuthorId]
+        self, db: sqlite3.Connection, circle: AnyCircle, people: Sequence[AuthorId]
     ) -> Iterator[str]:
         """Tell the consequences of a removal that is about to happen."""
         view = self._people.view
         yield "they get nothing new, and keep what they have"
         for name in sorted(map(self._called, view.trusted.intersection(people))):
             yield f"you still trust {name}, who goes on reading what you publish to trusted people"
-        links = [one for one in saved_invitations(db, own=True) if one.circle == audience]
-        if any(one.content.expires > self._env.now() and not is_suspended(db, view.me, one) for one in links):
+        if open_links(db, view.me, circle, self._env.now()):
             yield "the circle's links no longer work, since they may have one; make a new link for newcomers"
 
-    async def _is_member(self, ref: str, person: str) -> bool:
+    async def _named(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
+        if not request.people:
+            raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
         view = self._people.view
-        return (
-            await self._env.store.read(lambda db: find_person(db, view, person))
-            in find_circle(view, ref).members
-        )
+        return await self._env.store.read(lambda db: _found(db, view, request.people, blocked=blocked))
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
         """Let the withheld records of former members count, as far as they are here."""
         view, circle = self._people.view, find_own_circle(self._people.view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            people, key = _found(db, view, request.people), writing_key(db, view, circle.id)
+            people = _found(db, view, request.people)
+            key = (
+                TeamWriter(db, self._env, circle.id).key()
+                if isinstance(circle, Team)
+                else writing_key(db, view, circle.id)
+            )
             if not people or key is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
             for person in people:
@@ -190,23 +255,42 @@ class NamedCircles:
 
         def work(db: sqlite3.Connection) -> list[Record]:
             choose_circle(db, circle.id, is_in=False)
-            return write_roster(db, self._env, circle.name, {}, begin=True)
+            return (
+                [] if isinstance(circle, Team) else write_roster(db, self._env, circle.name, {}, begin=True)
+            )
 
         before = await self.circle(ref)
+        if isinstance(circle, Team):
+            await self.teams.empty(circle)
         await self._change(work)
         return _with_warning(before, "its members get nothing new, and keep what they have")
 
-    async def leave(self, ref: str) -> Circle:
-        """Leave somebody else's circle: nothing of it comes any more."""
+    async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
+        """Leave a circle: nothing of it comes any more."""
         circle = find_circle(self._people.view, ref)
-        if circle.owner == self._people.view.me:
+        me = self._people.view.me
+        if isinstance(circle, Team):
+            await self.teams.hand_over(circle, yes=request.yes)
+        elif circle.owner == me:
             raise DomainError(
-                ErrorCode.CONFLICT, f"{circle.name} is your own circle", "delete it, or remove people from it"
+                ErrorCode.CONFLICT,
+                f"{circle.name} is your own circle",
+                "delete it, or name another admin first",
             )
-        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=False))
+        await self._env.store.write(lambda db: note_leaving(db, me, circle))
         # The new view ends the connections to the members.
-        await self.tell_owner(circle.owner, Seat(circle.id))
+        is_refused = (
+            await self.tell_admin(circle, Seat(circle.id)) is JoinState.UNKNOWN and me in circle.admins
+        )
+        if is_refused:
+            await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=True))
         await self._people.circles_changed(())
+        if is_refused:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"no other admin takes over {circle.name}: they have not joined it, or are leaving too",
+                "name another admin first",
+            )
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
@@ -217,12 +301,12 @@ class NamedCircles:
         await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=True))
         await self._people.circles_changed(())
         joined = await self._present(circle)
-        if circle.owner == view.me:
+        if view.me in circle.admins:
             return joined
         # Also if the roster here lists the user: the one that does not may be on its way.
         state, owner = (
-            await self.tell_owner(circle.owner, Seat(circle.id, back=True)),
-            view.name(circle.owner)[0],
+            await self.tell_admin(circle, Seat(circle.id, back=True)),
+            "an admin" if isinstance(circle, Team) else view.name(circle.owner)[0],
         )
         if joined.joined or state is JoinState.ADMITTED:
             with suppress(TimeoutError):
@@ -238,7 +322,7 @@ class NamedCircles:
             f"ask {owner} to add you",
         )
 
-    async def _present(self, circle: NamedCircle) -> Circle:
+    async def _present(self, circle: AnyCircle) -> Circle:
         view = self._people.view
         known = view.circles.get(circle.id) or view.offered.get(circle.id) or circle
         return await self._env.store.read(lambda db: shown_circle(db, view, known))
@@ -256,10 +340,10 @@ class NamedCircles:
 
         def work(db: sqlite3.Connection) -> list[Record]:
             people = _found(db, view, refs)
-            if not people:
-                raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
-            present = named_circles(rosters(db))[circle.id]
-            after, names = members(present, people), None if name is None else {people[0]: name}
+            present = roster_circles(db, view.me).get(circle.id)
+            if present is None or len(after := members(present, people)) > MOST_MEMBERS:
+                raise DomainError(ErrorCode.CONFLICT, f"{circle.name} has just changed", "try again")
+            names = None if name is None else {people[0]: name}
             barred = set(people) - after.keys()
             return write_roster(db, self._env, circle.name, after, begin=begin, names=names, barred=barred)
 
@@ -303,17 +387,17 @@ def _checked_member_name(typed: str) -> str:
     return name
 
 
-def _check_number(people: int) -> None:
-    if people > MOST_MEMBERS:
-        raise DomainError(
-            ErrorCode.TOO_MANY,
-            f"a circle has at most {MOST_MEMBERS} people beside its owner",
-            "make a second one",
-        )
+def _is_offered(view: PeopleView, circle: AnyCircle) -> bool:
+    """Tell a circle that the user can join from one that they deleted, or left as an admin."""
+    if isinstance(circle, Team):
+        return view.me in circle.people.union(circle.leavers) and circle.people != {view.me}
+    return circle.owner != view.me
 
 
-def _found(db: sqlite3.Connection, view: PeopleView, refs: Sequence[str]) -> list[AuthorId]:
-    """The people whom references name, each once.
+def _found(
+    db: sqlite3.Connection, view: PeopleView, refs: Sequence[str], *, blocked: bool = False
+) -> list[AuthorId]:
+    """The people whom references name, each once. `blocked` ones count only if that is set.
 
     Raises:
         DomainError: one is unknown, blocked or the user.
@@ -324,9 +408,9 @@ def _found(db: sqlite3.Connection, view: PeopleView, refs: Sequence[str]) -> lis
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "you cannot add or remove yourself",
-                "name other people, or delete the circle",
+                "name other people, or leave or delete the circle",
             )
-        if view.trust(person) is Trust.BLOCKED:
+        if view.trust(person) is Trust.BLOCKED and not blocked:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{view.name(person)[0]} is blocked",
@@ -335,7 +419,7 @@ def _found(db: sqlite3.Connection, view: PeopleView, refs: Sequence[str]) -> lis
     return found
 
 
-def _any_circle(view: PeopleView, ref: str) -> NamedCircle:
+def _any_circle(view: PeopleView, ref: str) -> AnyCircle:
     """A circle that the user is in, or else one that they could join."""
     try:
         return find_circle(view, ref)
@@ -345,14 +429,15 @@ def _any_circle(view: PeopleView, ref: str) -> NamedCircle:
         return find_circle(view, ref, view.offered)
 
 
-def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) -> Circle:
+def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> Circle:
     """Describe a circle for the control API."""
 
-    def member(person: AuthorId, *, past: bool = True) -> CircleMember:
+    def member(person: AuthorId) -> CircleMember:
         name, claimed = view.name(person)
-        return CircleMember(did_key(person), name, claimed, past)
+        past = circle.has_past(person) or person not in circle.people
+        return CircleMember(did_key(person), name, claimed, past, person in circle.admins)
 
-    members = [member(one, past=since <= circle.last.start) for one, since in circle.last.members.items()]
+    members, team = map(member, circle.members), view.teams.get(circle.id)
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),
@@ -361,6 +446,10 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: NamedCircle) 
         members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
         items=items_in(db, circle.epochs),
         leavers=tuple(map(member, sorted(circle.leavers))),
+        admin=view.me in circle.admins and circle.id in view.circles,
+        owner_left=circle.owner not in circle.people,
+        voided=tuple(map(member, sorted(team.voided))) if team else (),
+        outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),
     )
 
 

@@ -23,6 +23,7 @@ from pknd.social.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.renewal import renew_circles
+from pknd.social.trust.team_upkeep import intruders, note_loss
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import author_key
 from pknd.storage.store.records.ingest import Status, ingest
@@ -30,6 +31,9 @@ from pknd.storage.store.records.removed_devices import remaining_ids, removed_at
 from pknd.storage.store.records.void_records import delete_void
 from pknd.storage.store.social.circles import circles_not_back, rosters
 from pknd.storage.store.social.recovery import forget_states, put_back_state, recovery_progress
+from pknd.storage.store.social.teams import (
+    teams,
+)
 
 
 class Peers(Protocol):
@@ -40,14 +44,25 @@ class Peers(Protocol):
     def reconnect(self) -> None: ...
 
 
+class Changes(Protocol):
+    """The exchange of circles' changes."""
+
+    async def compare(self, circle: str) -> set[AuthorId]: ...
+
+    async def keep_up(self) -> None: ...
+
+
 class DeviceRemoval:
     """Writer of device retractions."""
 
-    def __init__(self, env: Environment, people: People, devices: Devices, peers: Peers) -> None:
+    def __init__(
+        self, env: Environment, people: People, devices: Devices, peers: Peers, changes: Changes
+    ) -> None:
         self._env = env
         self._people = people
         self._devices = devices
         self._peers = peers
+        self._changes = changes
 
     async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice:
         """Retract a device's key, and begin new epochs. For one that is removed already, list the records of
@@ -64,6 +79,7 @@ class DeviceRemoval:
             await self._check_caught_up(found)
         device, cutoff, now = DeviceId(bytes.fromhex(found.id)), cutoff_of(request, added=added), env.now()
         trusted: list[str] = []
+        leaving = await env.store.read(lambda db: list(self._leaving(db, device, cutoff)))
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
@@ -71,6 +87,8 @@ class DeviceRemoval:
             plan, written = await env.store.write(lambda db: self._remove(db, key, device, cutoff))
             log.event("people.device_removed", device=found.id[:16], kept=plan.kept.count)
             await self._people.circles_changed(written)
+            await asyncio.gather(*map(self._changes.compare, self._people.view.teams))
+            await self._changes.keep_up()
             if found.removed is not None and plan.remaining:
                 # Peers leave out what they have refused for as long as the connection lasts.
                 self._peers.reconnect()
@@ -86,8 +104,17 @@ class DeviceRemoval:
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
             trusted=tuple(trusted),
-            warnings=tuple(_warnings(plan, recovered=recovered)) if request.dry_run else (),
+            warnings=(*_warnings(plan, recovered=recovered), *leaving) if request.dry_run else (),
         )
+
+    def _leaving(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
+        view = self._people.view
+        for team in teams(db).values():
+            if found := intruders(db, team, device, cutoff.time, cutoff.received, self._env.now()) - {
+                view.me
+            }:
+                names = ", ".join(sorted(view.name(one)[0] for one in found))
+                yield f"{team.name} loses the people whom it added or promoted after the loss: {names}"
 
     def _check(self, found: OwnDevice, request: RemoveDeviceRequest) -> None:
         if found.this:
@@ -124,8 +151,9 @@ class DeviceRemoval:
         """Do all of it in one transaction, so that no key is made for people whom the thief let in."""
         env, me, now = self._env, self._env.keys.author, self._env.now()
         plan, before = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
-        intruders, openers = _intruders(db, plan.void), [env.keys.device_key, key]
+        added, openers = _intruders(db, plan.void), [env.keys.device_key, key]
         forget_states(db, me, openers, plan.void)
+        note_loss(db, device, cutoff.time, cutoff.received, now)
         records = []
         if before is None or plan.remaining:
             # A peer may get this removal before an earlier one, and deletes what it does not list.
@@ -142,7 +170,7 @@ class DeviceRemoval:
         # Ingesting deletes nothing in a home that once had this key.
         delete_void(db, me, device)
         put_back_state(db, me, openers, now=now)
-        return plan, records + renew_circles(db, env, intruders)
+        return plan, records + renew_circles(db, env, added)
 
 
 def _intruders(db: sqlite3.Connection, void: Collection[Cid]) -> dict[str, set[AuthorId]]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -65,6 +66,8 @@ class People:
         self._publisher: RecordWriter | None = None
         self._changed: Callable[[], Awaitable[None]] | None = None
         self._online: Callable[[], frozenset[AuthorId]] = frozenset
+        self._reading = asyncio.Lock()
+        """Keeps an older view from replacing a newer one."""
         self.refreshed = Listeners[[]]()
         """Told of each new view, also one that the records of a peer have caused."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
@@ -90,12 +93,13 @@ class People:
             lambda db: forked_circles(db, me) and not removed_at(db, me, self._env.keys.device)
         ):
             grants += await self._env.store.write(lambda db: merge_circles(db, self._env))
-        view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
-        if await self._env.store.read(lambda db: free_names(db, view)):
-            now = self._env.now()
-            await self._env.store.write(lambda db: take_free_names(db, view, now=now))
+        async with self._reading:
             view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
-        self.view = view
+            if await self._env.store.read(lambda db: free_names(db, view)):
+                now = self._env.now()
+                await self._env.store.write(lambda db: take_free_names(db, view, now=now))
+                view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
+            self.view = view
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
         await self._note_members()
@@ -289,10 +293,15 @@ class People:
 
     async def release_keys(self, records: Sequence[Record]) -> None:
         """Let the present readers of records have their keys during a pause: the user wrote for them."""
-        store, view, tags = self._env.store, self.view, set(map(scope_of, records))
+        store, tags = self._env.store, set(map(scope_of, records))
         if not store.pause.is_on:
             return
         circles = await store.read(lambda db: {one.circle for tag in tags if (one := epoch_of(db, tag))})
+        await self.release_circles(circles)
+
+    async def release_circles(self, circles: Iterable[str]) -> None:
+        """Let the present readers of circles have their keys during a pause."""
+        store, view = self._env.store, self.view
         if await store.pause.allow(*(_key_for(one, who) for one in circles for who in view.readers(one))):
             await self._tell()
 

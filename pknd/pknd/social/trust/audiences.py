@@ -8,7 +8,8 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
-from pkn_protocol.records.rosters import NamedCircle, name_in
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.member_names import ME, RESERVED
@@ -138,10 +139,24 @@ def find_member(view: PeopleView, typed: str) -> AuthorId | None:
     return found[0] if found else None
 
 
-def find_own_circle(view: PeopleView, typed: str) -> NamedCircle:
+def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:
     """Find a circle whose members the user may change. Raises DomainError."""
     circle = find_circle(view, typed)
-    if circle.owner != view.me:
+    if isinstance(circle, Team):
+        if view.me not in circle.admins:
+            admins = " or ".join(sorted(view.name(one)[0] for one in circle.admins))
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                f"only an admin of {circle.name} can change who is in it",
+                f"ask {admins}" if admins else "it has none left",
+            )
+    elif circle.has_changes:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"this machine lacks the latest changes of {circle.name}",
+            "connect to a member first",
+        )
+    elif circle.owner != view.me:
         raise DomainError(
             ErrorCode.NOT_YOURS,
             f"only {view.name(circle.owner)[0]}, who made {circle.name}, can change who is in it",
@@ -150,7 +165,7 @@ def find_own_circle(view: PeopleView, typed: str) -> NamedCircle:
     return circle
 
 
-def circles_called(known: Mapping[str, NamedCircle], view: PeopleView, typed: str) -> list[NamedCircle]:
+def circles_called(known: Mapping[str, AnyCircle], view: PeopleView, typed: str) -> list[AnyCircle]:
     """The circles that a name can mean; an own one before those of others."""
     owner, _, name = typed.rpartition("/")
     found = [circle for circle in known.values() if circle.name.casefold() == name.casefold()]
@@ -160,7 +175,7 @@ def circles_called(known: Mapping[str, NamedCircle], view: PeopleView, typed: st
     return own or found
 
 
-def find_circle(view: PeopleView, typed: str, known: Mapping[str, NamedCircle] | None = None) -> NamedCircle:
+def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | None = None) -> AnyCircle:
     """Find the one circle that a name means, of those that the user is in or of `known` ones.
 
     Raises:
@@ -196,7 +211,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
     )
 
 
-def circle_label(view: PeopleView, circle: NamedCircle) -> str:
+def circle_label(view: PeopleView, circle: AnyCircle) -> str:
     """A circle's name, behind its owner's where the name alone means something else."""
     meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)
     if (
@@ -209,12 +224,12 @@ def circle_label(view: PeopleView, circle: NamedCircle) -> str:
     return full_circle_name(view, circle)
 
 
-def full_circle_name(view: PeopleView, circle: NamedCircle) -> str:
+def full_circle_name(view: PeopleView, circle: AnyCircle) -> str:
     """A circle's name behind its owner's."""
     return f"{_owner_name(view, circle)}/{circle.name}"
 
 
-def _owner_name(view: PeopleView, circle: NamedCircle) -> str:
+def _owner_name(view: PeopleView, circle: AnyCircle) -> str:
     if circle.owner == view.me:
         return "me"
     # A claimed name may be anybody's.

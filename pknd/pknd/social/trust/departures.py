@@ -13,6 +13,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.departures import KIND, departure_fields, departure_part
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record, Unknown
+from pknd.social.trust.team_keys import circle_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of
@@ -20,13 +21,11 @@ from pknd.storage.store.records.floors import floor_of
 from pknd.storage.store.records.former_members import former_members
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import decoded
-from pknd.storage.store.social.circles import epoch_of
 
 
 def writing_key(db: sqlite3.Connection, view: PeopleView, circle: str) -> EpochKey | None:
-    """Return the key that a circle's members write under; None if the user is not in it."""
-    epoch = epoch_of(db, view.circles[circle].last.tag) if circle in view.circles else None
-    return None if epoch is None else epoch.key
+    """Return the key that a circle's members write under; None if the user is not in it, or it has ended."""
+    return circle_key(db, view.circles[circle]) if circle in view.circles else None
 
 
 def write_sealed(

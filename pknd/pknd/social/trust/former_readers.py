@@ -19,6 +19,10 @@ from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import author_of
+from pknd.storage.store.social.teams import (
+    known_circle,
+    teams,
+)
 
 
 def ingest_own(
@@ -41,8 +45,11 @@ def ingest_own(
     return outcome, [wire, *added]
 
 
-def key_holders(db: sqlite3.Connection) -> dict[bytes, set[AuthorId]]:
-    """Find all who were ever entitled to each epoch of the named circles, by its tag."""
+def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:
+    """Find all who were ever entitled to each epoch of the named circles, by its tag.
+
+    It is quicker if `only` one person matters.
+    """
     known = rosters(db)
     circles = named_circles(known)
     spans: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
@@ -54,6 +61,10 @@ def key_holders(db: sqlite3.Connection) -> dict[bytes, set[AuthorId]]:
         for tag, number in circles[circle].epochs.items():
             if first <= number <= last:
                 holders[tag] |= people
+    for team in teams(db).values():
+        for person in team.people | team.former if only is None else [only]:
+            for tag in team.ever_readable_by(person):
+                holders[tag].add(person)
     return holders
 
 
@@ -76,7 +87,7 @@ def former_readers(
         else:
             holders = key_holders(db)
             ever = {person for tag in scopes for person in holders[tag]}
-            if audience not in view.circles and (circle := named_circles(rosters(db)).get(audience)):
+            if audience not in view.circles and (circle := known_circle(db, audience)):
                 # Members take nothing of the circle from somebody who is out of it.
                 cut_off |= circle.people
         found |= ever - (view.readers(audience) - view.blocked)

@@ -7,7 +7,7 @@ from dataclasses import field
 from unicodedata import normalize
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.rosters import NamedCircle
+from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.values import value_class
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 
@@ -28,7 +28,7 @@ class MemberNames:
         return sorted(self.by_name.get(_folded(typed), ()))
 
 
-def member_names(circles: Collection[NamedCircle], taken: Collection[str]) -> MemberNames:
+def member_names(circles: Collection[AnyCircle], taken: Collection[str]) -> MemberNames:
     """Index the names. A `taken` one counts only behind its circle; members go before former members."""
     present: dict[str, set[AuthorId]] = {}
     former: dict[str, set[AuthorId]] = {}

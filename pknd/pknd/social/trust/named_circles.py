@@ -1,6 +1,6 @@
 """Named circles: the rosters that their owner writes, and the keys that every member gives on.
 
-All changes of members go through `write_roster`.
+Until a circle has several admins, all changes of its members go through `write_roster`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
 from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import EARLIER_KEYS
 from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.model import Device, Grant, Record
@@ -25,6 +25,7 @@ from pkn_protocol.records.rosters import (
     open_roster,
     seal_roster,
 )
+from pkn_protocol.teams.team import AnyCircle
 from pknd.social.trust.circles import TRUSTED, begin_epoch, sign_grants
 from pknd.social.trust.departures import write_departure
 from pknd.storage.environment import Environment
@@ -33,6 +34,9 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, device_block, opinions
+from pknd.storage.store.social.teams import (
+    roster_circles,
+)
 
 MOST_CIRCLES = 256
 """Named circles known here, beyond which only trusted people can add the user to more."""
@@ -72,7 +76,7 @@ def write_roster(
         membership = before.last.membership.changed(before.members.union(barred), members, time)
         begin |= before.is_forked
         start = max(start, before.last.start)
-    farewell = [] if before is None else _farewell(db, env, before, members, membership)
+    farewell = [] if before is None else farewell_roster(db, env, before, members, membership)
     # Any other key than that of the last roster may be known to somebody who has left since.
     if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
         begin_epoch(db, env, circle)
@@ -111,12 +115,13 @@ def write_roster(
     return grants
 
 
-def _farewell(
+def farewell_roster(
     db: sqlite3.Connection,
     env: Environment,
     circle: NamedCircle,
     members: Mapping[AuthorId, int],
     membership: Membership,
+    changes: Cid | None = None,
 ) -> list[Record]:
     """End an epoch with a roster for those who leave: they cannot read the next one."""
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
@@ -133,6 +138,7 @@ def _farewell(
         nonce=nonce,
         membership=membership,
         start=min(last.start, last.number),
+        changes=changes,
     )
     return sign_grants(
         db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
@@ -157,7 +163,7 @@ def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> li
 
     Only the device that wrote it does. Another one may have an old roster, and would make it the newest.
     """
-    circle = named_circles(rosters(db)).get(audience)
+    circle = roster_circles(db, env.keys.author).get(audience)
     held = None if circle is None else get(db, circle.last.id)
     if circle is None or held is None or held.record.by != env.keys.device:
         return []
@@ -167,8 +173,8 @@ def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> li
 def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
     """Take a person out of all own circles; return the grants."""
     grants: list[Record] = []
-    for circle in named_circles(rosters(db)).values():
-        if circle.owner == env.keys.author and person in circle.members.union(circle.leavers):
+    for circle in roster_circles(db, env.keys.author).values():
+        if person in circle.members.union(circle.leavers):
             staying = {one: first for one, first in circle.last.members.items() if one != person}
             grants += write_roster(db, env, circle.name, staying, begin=True, barred=[person])
     return grants
@@ -179,7 +185,7 @@ def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[Autho
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: {one: first for one, first in circle.last.members.items() if one not in blocked}
-        for circle in named_circles(one for one in rosters(db) if one.owner == me).values()
+        for circle in roster_circles(db, me).values()
         if circle.is_forked or circle.members & blocked
     }
 
@@ -241,7 +247,7 @@ def take_rosters(
 
 
 def keys_for(
-    db: sqlite3.Connection, env: Environment, circle: NamedCircle, tags: Sequence[bytes], device: DeviceId
+    db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
 ) -> Iterator[bytes]:
     """Give a member's device the keys of epochs, whoever owns the circle.
 

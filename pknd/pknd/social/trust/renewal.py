@@ -15,6 +15,9 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import is_complete, removed_at
 from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
+from pknd.storage.store.social.teams import (
+    roster_circles,
+)
 
 MOST_REMOVALS = 5
 """Removed devices of another person that get new keys at once, within `REMOVALS_MS`."""
@@ -64,7 +67,7 @@ def renew_circles(
         if robbed.isdisjoint({view.me, *view.readers(circle)}):
             continue
         end_epoch(db, view.me, circle)
-        if (named := view.circles.get(circle)) is not None:
+        if circle in view.circles and (named := roster_circles(db, view.me).get(circle)) is not None:
             leaving = (intruders or {}).get(circle, ())
             members = {one: first for one, first in named.last.members.items() if one not in leaving}
             grants += write_roster(db, env, named.name, members, begin=True)

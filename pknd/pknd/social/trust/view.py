@@ -3,28 +3,33 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping
-from dataclasses import field
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Protocol
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
-from pkn_protocol.records.rosters import NamedCircle, named_circles
+from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
-from pkn_protocol.values import value_class
 from pknd.social.trust.circles import TRUSTED
 from pknd.social.trust.member_names import MemberNames, member_names
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.acquaintances import acquaintances
-from pknd.storage.store.social.circles import choices_of_circles, rosters
+from pknd.storage.store.social.circle_members import noted_circles
+from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
+from pknd.storage.store.social.teams import (
+    known_circles,
+    teams,
+)
 
 
-@value_class
+@dataclass(frozen=True)
 class PeopleView:
     """Made anew whenever trust, a vouch or a profile changes; read by everybody, changed by nobody."""
 
@@ -39,9 +44,9 @@ class PeopleView:
     """Those whose sketches are not believed."""
     introducers: Mapping[AuthorId, AuthorId] = field(default_factory=dict)
     """The trusted person through whom each other one is near."""
-    circles: Mapping[str, NamedCircle] = field(default_factory=dict)
+    circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The named circles that the user is in, by `audience`."""
-    offered: Mapping[str, NamedCircle] = field(default_factory=dict)
+    offered: Mapping[str, AnyCircle] = field(default_factory=dict)
     """Circles that the user has left, or was added to by somebody whom they do not trust."""
     removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
     """Devices that their authors have removed."""
@@ -52,6 +57,8 @@ class PeopleView:
     member_names: MemberNames = field(default_factory=MemberNames)
     former: frozenset[AuthorId] = frozenset()
     """Acquaintances who are not trusted, blocked or in a circle with the user. Their work stays."""
+    teams: Mapping[str, Team] = field(default_factory=dict)
+    """The circles that have changes, also those that the user is out of."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -75,11 +82,11 @@ class PeopleView:
             return did_key(author)[8:20], False
         return claimed, author != self.me
 
-    @property
+    @cached_property
     def trusted(self) -> frozenset[AuthorId]:
         return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.TRUSTED)
 
-    @property
+    @cached_property
     def blocked(self) -> frozenset[AuthorId]:
         return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.BLOCKED)
 
@@ -101,9 +108,9 @@ class PeopleView:
 
     def removers(self, circle: str) -> frozenset[AuthorId]:
         """Return the people whose `departure` records count: all who are or were admins."""
-        return frozenset({self.circles[circle].owner}) if circle in self.circles else frozenset()
+        return self.circles[circle].removers if circle in self.circles else frozenset()
 
-    @property
+    @cached_property
     def writers(self) -> frozenset[AuthorId]:
         """The present and former members of the user's circles, without the user and blocked people."""
         people = frozenset[AuthorId]().union(
@@ -115,7 +122,7 @@ class PeopleView:
         """Return the distance of a record by an author for an audience."""
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
 
-    @property
+    @cached_property
     def colleagues(self) -> Colleagues:
         left_out = self.blocked | {self.me}
         return {audience: circle.people - left_out for audience, circle in self.circles.items()}
@@ -126,18 +133,18 @@ class PeopleView:
             return ()
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.people))
 
-    @property
+    @cached_property
     def companions(self) -> frozenset[AuthorId]:
         """The people who are in a circle with the user, and not within the horizon."""
         people = {person for circle in self.circles.values() for person in circle.people}
         return frozenset(people - self.distances.keys() - self.blocked)
 
-    @property
+    @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
         """Everybody whose machines this one seeks out, and whose records it keeps."""
         return self.near | self.companions
 
-    @property
+    @cached_property
     def near(self) -> frozenset[AuthorId]:
         """Everybody within the horizon, oneself included."""
         return frozenset(self.distances)
@@ -157,7 +164,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
     blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
     given = vouches(db)
     near = distances(me, trusted, blocked, given)
-    mine, offered = _circles(db, me, trusted)
+    mine, offered = _circles(db, me)
     return PeopleView(
         me=me,
         opinions=held,
@@ -170,6 +177,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
         introducers=introducers(near, given),
         circles=mine,
         offered=offered,
+        teams=teams(db),
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
         chosen=chosen_petnames(db),
@@ -180,18 +188,29 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleV
     )
 
 
-def _circles(
-    db: sqlite3.Connection, me: AuthorId, trusted: Collection[AuthorId]
-) -> tuple[dict[str, NamedCircle], dict[str, NamedCircle]]:
+def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
+    """Tell whether the user takes part in a circle that lists them: by choice, or by trust in its admin."""
+    if (choice := choices_of_circles(db).get(circle.id)) is not None:
+        return choice
+    sponsors = {circle.owner}
+    if isinstance(circle, Team):
+        # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
+        sponsors = {seat.author for seat, _ in circle.log.seats(me)}
+        if circle.admins - sponsors and noted_circles(db, me).get(circle.id):
+            return True
+    trusted = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
+    return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
+
+
+def _circles(db: sqlite3.Connection, me: AuthorId) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
     """The named circles that the user is in, and the others that they could be in."""
-    mine: dict[str, NamedCircle] = {}
-    offered: dict[str, NamedCircle] = {}
+    mine: dict[str, AnyCircle] = {}
+    offered: dict[str, AnyCircle] = {}
     choices = choices_of_circles(db)
-    for name, circle in named_circles(rosters(db)).items():
+    for name, circle in known_circles(db).items():
         if me in circle.people:
-            is_in = choices.get(name, circle.owner in trusted or circle.owner == me)
-            (mine if is_in else offered)[name] = circle
+            (mine if is_in(db, me, circle) else offered)[name] = circle
         elif choices.get(name) is False:
-            # The owner has taken the user off the roster at their wish, and may let them come back.
+            # An admin has taken the user out at their wish, and may let them come back.
             offered[name] = circle
     return mine, offered

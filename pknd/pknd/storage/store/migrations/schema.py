@@ -28,6 +28,7 @@ from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versio
 from pknd.storage.store.migrations.m24_circle_links import circle_links
 from pknd.storage.store.migrations.m25_circle_work import circle_work
 from pknd.storage.store.migrations.m26_author_totals import author_totals
+from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.rows import parts, select_in
 
 SCHEMA_VERSION = 26
@@ -314,3 +315,4 @@ MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
 MIGRATIONS(name="0024_circle_links")(circle_links)
 MIGRATIONS(name="0025_circle_work")(circle_work)
 MIGRATIONS(name="0026_author_totals")(author_totals)
+MIGRATIONS(name="0027_teams")(teams)

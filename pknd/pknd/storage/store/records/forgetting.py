@@ -94,7 +94,8 @@ def _forget(db: sqlite3.Connection, author: AuthorId, kept: set[int], *, marks: 
         (author,),
     )
     db.execute(
-        "DELETE FROM epoch WHERE author = ? AND NOT EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag)",
+        "DELETE FROM epoch WHERE author = ? AND NOT EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag)"
+        " AND circle NOT IN (SELECT circle FROM circle_change)",
         (author,),
     )
     trim_marks(db, author, most=marks)

@@ -9,7 +9,11 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED
 from pknd.storage.store.settings import put_setting
+from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import choices_of_circles, circles_of, rosters
+from pknd.storage.store.social.teams import (
+    teams,
+)
 
 _NOTED = "acquaintance:"
 """Settings for acquaintances that no other table may show."""
@@ -18,13 +22,16 @@ _NOTED = "acquaintance:"
 def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
     """Find everybody whom the user ever trusted, wrote to, took a bundle from or shared a circle with.
 
-    Each follows from an act of the user or of a circle's owner, so strangers cannot make themselves one.
+    Each follows from an act of the user or of a circle's admin, so strangers cannot make themselves one.
     """
     found = {one for (one,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
     owners, chosen = found | {me}, choices_of_circles(db)
     for roster in rosters(db):
         if roster.owner in owners or roster.circle in chosen:
             found |= {roster.owner, *roster.members}
+    for circle, team in teams(db).items():
+        if team.owner in owners or circle in chosen or circle in noted_circles(db, me):
+            found |= team.people | team.former
     found.update(filter(None, map(only_member, circles_of(db, me))))
     noted = db.execute("SELECT value FROM setting WHERE key GLOB ?", (_NOTED + "*",))
     return found.union(one for (one,) in noted) - {me}

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.rosters import NamedCircle
+from pkn_protocol.teams.team import AnyCircle
 
 
 class Change(NamedTuple):
@@ -20,7 +20,7 @@ class Change(NamedTuple):
 
 
 def unnoted_changes(
-    db: sqlite3.Connection, me: AuthorId, circles: Collection[NamedCircle], now: int
+    db: sqlite3.Connection, me: AuthorId, circles: Collection[AnyCircle], now: int
 ) -> list[Change]:
     """Compare the circles that the user is in with the members that were noted last."""
     noted: dict[str, set[AuthorId]] = {}
@@ -32,6 +32,14 @@ def unnoted_changes(
         time = now if me in before else 0
         changes += [Change(circle.id, one, one in circle.people, time) for one in before ^ circle.people]
     return changes + [Change(audience, me, False, now) for audience, people in noted.items() if me in people]
+
+
+def noted_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
+    """Map the circles that the user has been in to whether they were in it last."""
+    return {
+        circle: bool(present)
+        for circle, present in db.execute("SELECT circle, present FROM circle_member WHERE person = ?", (me,))
+    }
 
 
 def note_changes(db: sqlite3.Connection, changes: Iterable[Change]) -> None:

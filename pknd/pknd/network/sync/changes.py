@@ -1,0 +1,218 @@
+"""Exchange of the changes and keys of circles with several admins (SPEC, Several admins, Messages)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from weakref import WeakKeyDictionary
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.fields import BadField, RecordError
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.sync.upload import in_parts
+from pkn_protocol.teams.changes import verified_changes
+from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.teams.team import Team
+from pknd.base import log
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.social.people.service import People
+from pknd.social.trust.team_pulls import Pulled, answer_pull, take_pulled
+from pknd.social.trust.team_rosters import knows_only_rosters
+from pknd.social.trust.team_upkeep import keep_up, upkeep_due
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.teams import team_of
+
+_MOST_BYTES = MOST_CHANGES * 1024
+"""Of one answer. A usual change has 450 bytes."""
+_ENTRY_BYTES = 128
+"""Counted for each message, block and key, so that tiny ones are bounded too."""
+_PULL_SECONDS = 60.0
+_COMPARE_SECONDS = 5.0
+"""A command waits so long for the connected members."""
+_RETRY_SECONDS = 5.0
+_AGAIN_SECONDS = 3600.0
+"""Members who stay connected compare so often, and so are never behind."""
+_GATHER_SECONDS = 0.05
+
+
+@dataclass(slots=True)
+class _Peer:
+    due: Wakeup = field(default_factory=Wakeup)
+    told: dict[str, object] = field(default_factory=dict)
+
+
+class ChangeExchange:
+    """Tells peers when there is more for them, pulls when they say so, and writes what is then due."""
+
+    def __init__(self, env: Environment, people: People, network: Network) -> None:
+        self._env = env
+        self._people = people
+        self._network = network
+        self._peers: dict[PeerLink, _Peer] = {}
+        self._turns: WeakKeyDictionary[PeerLink, asyncio.Lock] = WeakKeyDictionary()
+        self._strangers = asyncio.Semaphore(2)
+        """Their answers wait in memory until the last change shows whether they are members."""
+        self._upkeep = Wakeup()
+        self._tasks = Tasks(None)
+
+    def wake(self) -> None:
+        self._upkeep.set()
+        for peer in self._peers.values():
+            peer.due.set()
+
+    async def run(self) -> None:
+        while True:
+            await self.keep_up()
+            await self._upkeep.wait(gather=_GATHER_SECONDS)
+
+    async def stop(self) -> None:
+        await self._tasks.stop()
+
+    async def keep_up(self) -> None:
+        """Write the changes and rosters that are due."""
+        env, view = self._env, self._people.view
+        for circle in view.teams.keys() & view.circles.keys():
+            if await env.store.read(partial(upkeep_due, env=env, circle=circle)):
+                await self._people.circles_changed(
+                    await env.store.write(partial(keep_up, env=env, circle=circle))
+                )
+
+    @asynccontextmanager
+    async def serving(self, link: PeerLink) -> AsyncIterator[None]:
+        """Tell a peer of changes while the block runs."""
+        self._peers[link] = peer = _Peer()
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                telling = tasks.create_task(self._keep_telling(link, peer))
+                yield
+                telling.cancel()
+        finally:
+            del self._peers[link]
+
+    async def compare(self, circle: str) -> set[AuthorId]:
+        """Exchange changes with the connected members, and return those with whom that is done."""
+        team, done = self._people.view.teams.get(circle), set()
+
+        async def exchange(link: PeerLink) -> None:
+            with suppress(LinkClosed, TimeoutError):
+                async with asyncio.timeout(_COMPARE_SECONDS):
+                    if await self._tell(link, circle) and await self.pull(link, circle):
+                        done.add(link.peer.author)
+
+        links = [one for one in self._network.links.values() if team and one.peer.author in team.people]
+        await asyncio.gather(*map(exchange, links))
+        return done
+
+    async def answer(self, link: PeerLink, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
+        if isinstance(request, m.Changed):
+            with suppress(TimeoutError):
+                await self.pull(link, request.circle)
+                yield m.Changes()
+            return
+        with_keys = self._people.may_get_key(request.circle, link.peer.author)
+        whole = await self._env.store.read(
+            lambda db: answer_pull(db, self._env, link.peer, request, with_keys=with_keys)
+        )
+        for blocks in in_parts(whole.blocks):
+            yield m.Changes(blocks, more=True)
+        for at in range(0, len(whole.keys), m.MOST_FETCHED):
+            yield m.Changes(keys=whole.keys[at : at + m.MOST_FETCHED], more=True)
+        yield m.Changes(member=whole.member)
+
+    async def pull(self, link: PeerLink, circle: str, *, wanted: bool = False) -> bool:
+        """Take what a peer has of a circle, and return whether this was a comparison with a member.
+
+        Raises:
+            LinkClosed, TimeoutError.
+        """
+        view, author = self._people.view, link.peer.author
+        place = nullcontext() if wanted or author in view.neighbours else self._strangers
+        async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(link, asyncio.Lock()), place:
+            team, request = await self._env.store.read(lambda db: team_of(db, circle)), m.Pull(circle)
+            if team is not None and author in team.people:
+                request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MOST_PROOFS :])
+            try:
+                pulled = await asyncio.to_thread(self._verified, circle, team, await _replies(link, request))
+            except (RecordError, BadEncoding) as error:
+                log.event(
+                    "sync.bad_change", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error)
+                )
+                await link.close(CloseCode.BAD_RECORD, "a change that is not valid")
+                raise LinkClosed(str(error)) from error
+            if not (pulled.changes or pulled.member or pulled.secrets):
+                return False
+            wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
+            # The daemon must hear of what was stored, also if the connection ends meanwhile.
+            return await asyncio.shield(self._tasks.begin(self._take(link, pulled, wanted=wanted)))
+
+    def _verified(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> Pulled:
+        changes = verified_changes(
+            (block for one in replies for block in one.blocks), team.log if team else ()
+        )
+        boxes = {cid: box for one in replies for cid, box in one.keys}
+        opened = {
+            cid: secret for cid, box in boxes.items() if (secret := self._env.keys.device_key.open_box(box))
+        }
+        return Pulled(circle, changes, opened, any(one.member for one in replies))
+
+    async def _take(self, link: PeerLink, pulled: Pulled, *, wanted: bool) -> bool:
+        new, compared = await self._env.store.write(
+            lambda db: take_pulled(db, self._env, link.peer, pulled, wanted=wanted)
+        )
+        if new:
+            await self._people.circles_changed(())
+        self._upkeep.set()
+        return compared
+
+    async def _keep_telling(self, link: PeerLink, peer: _Peer) -> None:
+        again = self._env.monotonic() + _AGAIN_SECONDS
+        with suppress(LinkClosed):
+            while not knows_only_rosters(link.peer.agent):
+                if self._env.monotonic() >= again:
+                    peer.told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
+                wait = _AGAIN_SECONDS
+                for circle, team in self._people.view.teams.items():
+                    offer = self._offer(team, link.peer.author)
+                    if offer is not None and offer != peer.told.get(circle):
+                        if await self._tell(link, circle):
+                            peer.told[circle] = offer
+                        else:
+                            wait = _RETRY_SECONDS
+                await peer.due.wait(wait, gather=_GATHER_SECONDS)
+
+    def _offer(self, team: Team, person: AuthorId) -> object:
+        """Describe what a person would get, by a value that changes with it; None for nothing."""
+        if person == self._env.keys.author:
+            return team.log.heads, len(team.epochs)
+        if not (heads := team.log.heads_for(person)):
+            return None
+        return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
+
+    @staticmethod
+    async def _tell(link: PeerLink, circle: str) -> bool:
+        """Have a peer pull, and return whether it did. Raises LinkClosed."""
+        with suppress(TimeoutError):
+            return isinstance(await link.request(m.Changed(circle), timeout_s=_PULL_SECONDS), m.Changes)
+        return False
+
+
+async def _replies(link: PeerLink, request: m.Pull) -> list[m.Changes]:
+    found, size = [], 0
+    async with aclosing(link.stream(request, timeout_s=_PULL_SECONDS)) as replies:
+        async for reply in replies:
+            if not isinstance(reply, m.Changes):
+                return []
+            size += sum(map(len, reply.blocks)) + _ENTRY_BYTES * (1 + len(reply.blocks) + len(reply.keys))
+            if size > _MOST_BYTES:
+                raise BadField("the answer is too long")
+            found.append(reply)
+    return found

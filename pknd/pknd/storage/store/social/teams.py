@@ -1,0 +1,157 @@
+"""The changes and keys of circles with several admins."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import deque
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from typing import NamedTuple
+
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
+from pkn_protocol.records.rosters import NamedCircle, named_circles
+from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
+from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.storage.store.social.circles import add_epoch, rosters
+
+
+class _Snapshot(NamedTuple):
+    """A team as read from so many `rows`, of which the last has this number and stamp."""
+
+    rows: int
+    rowid: int
+    stamp: int
+    team: Team
+
+
+def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
+    """Read a circle that has changes. Only the rows that are new since an earlier call are decoded."""
+    first = db.execute(
+        "SELECT stamp FROM circle_change WHERE circle = ? ORDER BY rowid LIMIT 1", (circle,)
+    ).fetchone()
+    if first is None:
+        return None
+    snapshots = _snapshots(first[0])
+    empty = _Snapshot(0, 0, 0, Team(ChangeLog(circle), {}))
+    base = next((one for one in tuple(snapshots) if _still_holds(db, one)), empty)
+    rows = db.execute(
+        "SELECT rowid, stamp, id, block FROM circle_change WHERE circle = ? AND rowid > ? ORDER BY rowid",
+        (circle, base.rowid),
+    ).fetchall()
+    # A repair copies rows unchecked. Members give a damaged change again.
+    new = [
+        read_change(decode_record(block))
+        for _, _, cid, block in rows
+        if isinstance(block, bytes) and dag_cbor_cid(block) == cid
+    ]
+    log = base.team.log.extended(new) if new else base.team.log
+    if not log.changes:
+        return None
+    team = Team(log, _held_epochs(db, log))
+    if not rows and team == base.team:
+        return base.team
+    rowid, stamp = rows[-1][:2] if rows else (base.rowid, base.stamp)
+    snapshots.appendleft(_Snapshot(base.rows + len(rows), rowid, stamp, team))
+    return team
+
+
+def teams(db: sqlite3.Connection) -> dict[str, Team]:
+    """Read all circles that have changes, by `audience`."""
+    circles = db.execute("SELECT DISTINCT circle FROM circle_change").fetchall()
+    return {circle: team for (circle,) in circles if (team := team_of(db, circle)) is not None}
+
+
+def known_circle(db: sqlite3.Connection, circle: str) -> AnyCircle | None:
+    """Read a named circle from its changes, or else from its rosters."""
+    return team_of(db, circle) or named_circles(rosters(db)).get(circle)
+
+
+def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
+    return {**named_circles(rosters(db)), **teams(db)}
+
+
+def roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
+    """Read a person's circles whose members their rosters still decide."""
+    circles = named_circles(one for one in rosters(db) if one.owner == owner)
+    return {name: one for name, one in circles.items() if one.admins and team_of(db, name) is None}
+
+
+def circle_people(db: sqlite3.Connection) -> set[AuthorId]:
+    """Find everybody who is or was in a known circle."""
+    listed = {person for roster in rosters(db) for person in (roster.owner, *roster.members)}
+    return listed.union(*(team.people | team.former for team in teams(db).values()))
+
+
+def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, now: int) -> None:
+    """Store valid changes, parents first, each with its `device` record."""
+    db.executemany(
+        "INSERT OR REPLACE INTO circle_change (id, circle, block, device, received) VALUES (?, ?, ?, ?, ?)",
+        [(one.id, one.circle, one.block, device, now) for one, device in changes.items()],
+    )
+
+
+def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[bytes]:
+    """Read the `device` records of those who signed some changes."""
+    signers: dict[tuple[AuthorId, DeviceId], Cid] = {(one.author, one.by): one.id for one in changes}
+    return [
+        db.execute("SELECT device FROM circle_change WHERE id = ?", (one,)).fetchone()[0]
+        for one in signers.values()
+    ]
+
+
+def arrivals_of(db: sqlite3.Connection, circle: str) -> dict[Cid, int]:
+    """Read when each change of a circle came, in ms since 1970."""
+    return dict(db.execute("SELECT id, received FROM circle_change WHERE circle = ?", (circle,)))
+
+
+def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: bytes, *, now: int) -> bool:
+    """Store the secret of a `key` or `epoch` change; return False if it is not that."""
+    act, founder = log[change].act, log.changes[0].author
+    if isinstance(act, Key) and act.hash == secret_hash(secret):
+        key = epoch_key(secret, change)
+    elif isinstance(act, OldEpoch) and act.tag == EpochKey(secret).tag:
+        key = EpochKey(secret)
+    else:
+        return False
+    db.execute("INSERT OR REPLACE INTO circle_key VALUES (?, ?, ?)", (change, key.tag, secret))
+    if db.execute("SELECT 1 FROM epoch WHERE tag = ?", (key.tag,)).fetchone() is None:
+        add_epoch(db, key, founder, log.circle, now=now, current=False)
+    return True
+
+
+def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
+    """Read the secret of an epoch in `team.epochs`."""
+    change = team.epochs[tag]
+    if isinstance(team.log[change].act, Key):
+        return bytes(db.execute("SELECT secret FROM circle_key WHERE change = ?", (change,)).fetchone()[0])
+    return bytes(db.execute("SELECT secret FROM epoch WHERE tag = ?", (tag,)).fetchone()[0])
+
+
+@lru_cache(maxsize=512)
+def _snapshots(first_stamp: int) -> deque[_Snapshot]:
+    """Hold the last states of one circle in one database. A reader may be behind the writer."""
+    return deque(maxlen=3)
+
+
+def _still_holds(db: sqlite3.Connection, snapshot: _Snapshot) -> bool:
+    row = db.execute(
+        "SELECT count(*), (SELECT stamp FROM circle_change WHERE rowid = ?2) FROM circle_change"
+        " WHERE circle = ?1 AND rowid <= ?2",
+        (snapshot.team.id, snapshot.rowid),
+    ).fetchone()
+    return tuple(row) == (snapshot.rows, snapshot.stamp)
+
+
+def _held_epochs(db: sqlite3.Connection, log: ChangeLog) -> dict[bytes, Cid]:
+    # An `epoch` change may name any tag, and must not make members give away the key of another circle.
+    own = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE circle = ?", (log.circle,))}
+    tags = dict(db.execute("SELECT change, tag FROM circle_key JOIN epoch USING (tag)"))
+    old = {
+        act.tag: change.id
+        for change, act in log.acts(OldEpoch)
+        if act.tag in own and change.author == log.changes[0].author and not log.is_void(change.id)
+    }
+    return old | {tags[change.id]: change.id for change, _ in log.acts(Key) if change.id in tags}

@@ -1,0 +1,270 @@
+"""A circle with several admins outlives its founder."""
+
+from __future__ import annotations
+
+import random
+import shutil
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.device_removal import RemoveDeviceRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.signing import Ed25519Key
+from pknd.base.errors import DomainError
+from pknd.social.people.circles import NamedCircles
+from pknd.storage.store.social.circles import epochs
+from tests.support import machines
+from tests.support.inside import Inside, until, until_so
+from tests.support.links import on_disk
+from tests.support.machines import another_machine, befriend, key, meet, until_read, write
+from tests.support.titles import titles
+
+YEAR_MS = 365 * 24 * 3_600_000
+STRANGERS = [did_key(AuthorId(Ed25519Key.from_seed(number.to_bytes(32)).public)) for number in range(500)]
+
+
+class Office:
+    """Anna has made aero and a link. Bruno and Chiara have joined, and Bruno is an admin."""
+
+    def __init__(self, folder: Path) -> None:
+        self.people = [Inside(name, folder) for name in ("Anna", "Bruno", "Chiara", "Dario")]
+        self.running: dict[Inside, AsyncExitStack] = {}
+        self.link = ""
+
+    async def start(self, *some: Inside) -> None:
+        for one in some:
+            self.running[one] = AsyncExitStack()
+            await self.running[one].enter_async_context(one.running())
+
+    async def stop(self, *some: Inside) -> None:
+        for one in some:
+            await self.running.pop(one).aclose()
+
+
+@pytest.fixture
+async def office(tmp_path: Path) -> AsyncIterator[Office]:
+    office = Office(tmp_path)
+    anna, bruno, chiara, _ = office.people
+    try:
+        await office.start(*office.people)
+        await circles(anna).new("aero", CircleRequest())
+        await write(anna, "Handbook", "aero")
+        office.link = await invite(anna)
+        for one in (bruno, chiara):
+            await join(one, office.link)
+        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await meet(chiara, bruno)
+        yield office
+    finally:
+        await office.stop(*office.running)
+
+
+def circles(person: Inside) -> NamedCircles:
+    return person.daemon.social.circles
+
+
+async def invite(admin: Inside) -> str:
+    return (await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+
+
+async def join(guest: Inside, link: str) -> JoinState:
+    return (await guest.daemon.network.joins.join(JoinRequest(link))).state
+
+
+async def until_members(at: Inside, *expected: Inside) -> None:
+    async def members() -> set[AuthorId]:
+        return {person for one in at.daemon.social.people.view.circles.values() for person in one.people}
+
+    await until_so(f"the members at {at.name}", members, {one.env.keys.author for one in expected})
+
+
+def can_open(reader: Inside, writer: Inside) -> bool:
+    """Tell whether a reader has the key of a writer's last note."""
+    last = "SELECT scope FROM record WHERE kind = 'note' ORDER BY rowid DESC"
+    [tag] = writer.env.store.read_now(lambda db: db.execute(last).fetchone())
+    return tag in {one.key.tag for one in reader.env.store.read_now(epochs)}
+
+
+async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_gone(
+    office: Office, tmp_path: Path
+) -> None:
+    anna, bruno, chiara, dario = office.people
+    await circles(anna).leave("aero")
+    await office.stop(anna)
+    await until_members(chiara, bruno, chiara)
+    data = random.Random(1).randbytes(5_000_000)
+    (tmp_path / "tunnel.bin").write_bytes(data)
+    publish = chiara.daemon.library.items.publish
+    await publish(PublishRequest(text="Lift and drag.\n", title="Wings", kind="page", audience="aero"))
+    await publish(PublishRequest(path=str(tmp_path / "tunnel.bin"), title="Tunnel", audience="aero"))
+    await until_read(bruno, "Handbook", "Wings", "Tunnel")
+    await circles(bruno).remove("aero", CircleRequest(("Chiara",)))
+    await office.stop(bruno, chiara, dario)
+    for one in office.people:
+        one.offset = YEAR_MS
+    await office.start(bruno, dario)
+    await bruno.daemon.network.maintain()
+    assert await join(dario, await invite(bruno)) is JoinState.JOINED
+    await write(bruno, "Secret rudder", "aero")
+    await until_read(dario, "Handbook", "Wings", "Tunnel", "Secret rudder")
+    await office.start(chiara)
+    for one in (bruno, dario):
+        await meet(chiara, one)
+    await until_members(chiara)
+    assert not can_open(chiara, bruno) and not on_disk(chiara, b"Secret rudder")
+    with pytest.raises(DomainError, match="last admin"):
+        await circles(bruno).leave("aero")
+
+
+@pytest.mark.parametrize("way", ["the founder refers", "a member refers", "an address in the link"])
+async def test_any_admin_admits_by_a_link_of_the_founder_who_left(office: Office, way: str) -> None:
+    anna, bruno, chiara, dario = office.people
+    link = await invite(anna) if way == "an address in the link" else office.link
+    await circles(anna).leave("aero")
+    if way != "the founder refers":
+        await office.stop(anna)
+    if way == "a member refers":
+        await meet(dario, chiara)
+    assert await join(dario, link) is JoinState.JOINED
+    await until_members(chiara, bruno, chiara, dario)
+    await until_read(dario, "Handbook")
+
+
+async def test_links_end_for_all_admins_and_members_leave_and_return_without_the_founder(
+    office: Office,
+) -> None:
+    anna, bruno, chiara, dario = office.people
+    with pytest.raises(DomainError, match="only an admin"):
+        await invite(chiara)
+    await circles(bruno).unlink("aero")
+    with pytest.raises(DomainError, match="has removed"):
+        await join(dario, office.link)
+    link = await invite(anna)
+    await office.stop(anna)
+    with pytest.raises(DomainError, match="no other admin"):
+        await circles(bruno).leave("aero")
+    await circles(chiara).leave("aero")
+    await until_members(bruno, anna, bruno)
+    await circles(chiara).join("aero")
+    await until_members(bruno, anna, bruno, chiara)
+    await circles(bruno).remove("aero", CircleRequest(("Anna",)))
+    with pytest.raises(DomainError, match="member was removed"):
+        await join(dario, link)
+    await bruno.daemon.social.people.block(key(anna))
+    await write(bruno, "Later", "aero")
+    await until_read(chiara, "Later")
+
+
+async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    await office.stop(bruno, chiara)
+    await join(dario, office.link)
+    await office.stop(dario)
+    await office.start(chiara)
+    await meet(chiara, anna)
+    await until_members(chiara, *office.people)
+    await office.stop(anna, chiara)
+    for one in office.people:
+        one.offset = 3_600_000
+    await office.start(bruno)
+    with pytest.raises(DomainError, match="no member of aero is connected"):
+        await circles(bruno).remove("aero", CircleRequest(("Anna",)))
+    await circles(bruno).remove("aero", CircleRequest(("Anna",), yes=True))
+    await write(bruno, "Meanwhile", "aero")
+    await office.start(chiara, dario)
+    await meet(chiara, bruno)
+    await meet(dario, chiara)
+    await until_members(dario)
+    await bruno.daemon.network.changes.compare(*bruno.daemon.social.people.view.teams)
+    assert [one.name for one in (await circles(bruno).circle("aero")).voided] == ["Dario"]
+    await circles(bruno).add("aero", CircleRequest(("Dario",)))
+    await write(bruno, "Welcome", "aero")
+    await until("the new note", lambda: "Welcome" in titles(dario))
+    assert "Meanwhile" not in titles(dario)
+
+
+async def test_a_restored_admin_admits_nobody_before_comparing(office: Office, tmp_path: Path) -> None:
+    anna, bruno, chiara, dario = office.people
+    await office.stop(anna)
+    shutil.copytree(anna.folder, tmp_path / "copy")
+    await office.start(anna)
+    await meet(anna, bruno)
+    await anna.daemon.network.invitations.remove(1)
+    await office.stop(anna, bruno, chiara)
+    anna.folder = tmp_path / "copy"
+    await office.start(anna)
+    await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now())
+    await anna.env.store.pause.end()
+    await meet(dario, anna)
+    assert await join(dario, office.link) is JoinState.TRYING
+    await office.start(bruno)
+    await meet(anna, bruno)
+    await anna.daemon.network.changes.compare(*anna.daemon.social.people.view.teams)
+    await meet(dario, bruno)
+    with pytest.raises(DomainError, match="has removed"):
+        await join(dario, office.link)
+
+
+async def test_a_stolen_machine_of_the_founder_takes_only_the_thiefs_guests_along(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    laptop = another_machine(anna)
+    await machines.join(laptop, anna)
+    shutil.copytree(
+        anna.folder / "keys",
+        laptop.folder / "keys",
+        dirs_exist_ok=True,
+        ignore=lambda _, names: [one for one in names if (laptop.folder / "keys" / one).exists()],
+    )
+    await office.start(laptop)
+    await meet(laptop, bruno)
+    await until_read(laptop, "Handbook")
+    stolen = anna.now()
+    await join(dario, office.link)
+    await circles(anna).admin("aero", CircleRequest(("Dario",)))
+    await until_members(laptop, *office.people)
+    request = RemoveDeviceRequest(since=stolen, force=True)
+    await laptop.daemon.network.device_removal.remove_device(anna.env.keys.device.hex(), request)
+    await until_members(chiara, anna, bruno, chiara)
+    await write(chiara, "Afterwards", "aero")
+    await until_read(laptop, "Afterwards")
+    assert not can_open(anna, chiara) and not can_open(dario, chiara)
+
+
+async def test_a_member_makes_a_key_without_an_admin_after_losing_a_machine(office: Office) -> None:
+    anna, bruno, chiara, _ = office.people
+    await office.stop(anna, bruno)
+    laptop = another_machine(chiara)
+    await machines.join(laptop, chiara)
+    await office.start(laptop)
+    await meet(laptop, chiara)
+    await until_members(laptop, anna, bruno, chiara)
+    await chiara.daemon.network.device_removal.remove_device(
+        laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
+    )
+    await write(chiara, "Afterwards", "aero")
+    await office.start(bruno)
+    await meet(bruno, chiara)
+    await until("the note", lambda: "Afterwards" in titles(bruno))
+    assert bruno.daemon.social.people.view.removed and not can_open(laptop, chiara)
+
+
+async def test_a_circle_takes_500_people_and_no_more(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    await circles(bruno).add("aero", CircleRequest(tuple(STRANGERS[3:])))
+    with pytest.raises(DomainError, match="at most 500"):
+        await circles(anna).add("aero", CircleRequest((STRANGERS[0],)))
+    with pytest.raises(DomainError, match="is full"):
+        await join(dario, office.link)
+    await circles(anna).remove("aero", CircleRequest((STRANGERS[3],)))
+    await befriend(bruno, dario)
+    await circles(bruno).add("aero", CircleRequest(("Dario",), past=True))
+    await until_read(dario, "Handbook")
+    await dario.daemon.social.people.untrust("Bruno")
+    await write(dario, "Hello", "aero")
+    await until_read(chiara, "Hello")
