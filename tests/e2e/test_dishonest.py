@@ -15,6 +15,7 @@ from pkn_protocol.records.model import Payload, Retraction
 from pkn_protocol.search.patience import CONFIRMING_MS
 from pkn_protocol.text.analysis import analyse
 from pknd.network.channel.link import Link
+from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.lookup import get_row
 from tests.support.inside import Inside, until
 from tests.support.liar import Liar
@@ -225,7 +226,12 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
             held = ben.env.store.read_now(lambda db, rowid=rowid: get_row(db, rowid))  # type: ignore[misc]
             assert held is not None
             assert await b.network.fetcher.fetch(held, 10.0), held.record.body
-            assert await b.network.sketches.check(rowid), held.record.body
+        unread = "SELECT 1 FROM unread_document"
+        await until(
+            "the index to read them",
+            lambda: not ben.env.store.read_now(lambda db: db.execute(unread).fetchall()),
+        )
+        assert not ben.env.store.read_now(all_doubted)
         assert b.social.people.view.doubted == frozenset()
         assert await found_titles(b, "vortices") == ["Swirls"]
 

@@ -7,8 +7,6 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
-
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
@@ -40,10 +38,7 @@ async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
             yield ann, friend, link
 
 
-async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("pknd.network.contents.sketch_check.MOST_WAITING", 1)
+async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(tmp_path: Path) -> None:
     async with with_friend(tmp_path) as (ann, friend, link):
         # More than one reply holds.
         texts = [f"tide {number}".ljust(5000) for number in range(100)]

@@ -96,7 +96,7 @@ class LibraryWing:
         storage.config_changed.add(self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "texts": TextReader(env, self.index_media).run,
+            "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "news": gatherer.run,
         }
 

@@ -21,7 +21,6 @@ from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
-from pknd.network.contents.sketch_check import SketchCheck
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
@@ -115,13 +114,11 @@ class NetworkWing:
         )
         self.introducers = Introducers(channel, reach, self.directory.reached)
         self.retention = Retention(env, people, online=channel.authors, max_disk=max_disk)
-        self.sketches = SketchCheck(env, found_out=people.refresh)
         self.fetcher = fetcher = Fetcher(
             env,
             people,
             channel,
             self.retention,
-            self.sketches,
             catching_up=lambda: sync.progress().known > 0,
             reach_holder=partial(reach_holder, reach.meetings),
         )
@@ -160,7 +157,6 @@ class NetworkWing:
             "sync": self.sync.run,
             "remember": self.recovery_writer.run,
             "fetch": self.fetcher.run,
-            "sketches": self.sketches.run,
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
             "reach": self.reach.run,

@@ -56,7 +56,6 @@ class TransferWing:
             take=network.sync.take_packed,
             arrived=network.records_came.tell,
             has_room=network.retention.has_room,
-            completed=network.sketches.content_came,
         )
         self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles)
         self.exports = Exports(env, people, library.items.contents)

@@ -27,7 +27,7 @@ from pkn_protocol.text.sketch import (
 )
 from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.vocabulary import listed_words
-from pkn_protocol.text.whole import read_stems
+from pkn_protocol.text.whole import TextStems, read_stems
 from pkn_protocol.values import value_class
 
 
@@ -40,14 +40,16 @@ class Terms:
     names: dict[int, int] = field(default_factory=dict)
 
 
-def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = None) -> Terms:
+def terms_of(
+    record: Record, text: Sketch | None = None, page: Sketch | None = None, *, sketch: Sketch | None = None
+) -> Terms:
     """Return a record's terms from sketch and tags. Title and file name stand in for a missing sketch.
 
     `text` has all stems of a stored text and replaces the sketch. `page` has the stems of a bookmark's page,
     if they count. A sketch that does not decode, or fails `counted_sketch`, counts as missing. A tag's stem
-    gets class 0 unless the text has it.
+    gets class 0 unless the text has it. `sketch` is the counted sketch, if the caller has decoded it.
     """
-    terms = plain_terms(record, text)
+    terms = plain_terms(record, text, sketch=sketch)
     item = record.body
     if not isinstance(item, Item):
         return terms
@@ -61,7 +63,7 @@ def terms_of(record: Record, text: Sketch | None = None, page: Sketch | None = N
     return Terms(terms.classes, terms.length, names)
 
 
-def plain_terms(record: Record, text: Sketch | None = None) -> Terms:
+def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | None = None) -> Terms:
     """Return the terms without names and without word forms unknown to analysis 1."""
     item = record.body
     if not isinstance(item, Item):
@@ -69,6 +71,7 @@ def plain_terms(record: Record, text: Sketch | None = None) -> Terms:
     classes: dict[int, int] = {}
     length = 0
     is_whole = text is not None
+    text = text or sketch
     if text is None and (counted := counted_sketch(item)) is not None:
         with suppress(BadSketch):
             text = decode_sketch(counted)
@@ -92,8 +95,12 @@ def text_stems(item: Item, content: str) -> IndexedText:
 
     `content` is the visible text of the payload.
     """
-    stems = read_stems(item_text(item.title, content, item.url), analysed_as(item))
-    return stems_for_index(stems, listed_words(content))
+    return stems_for_index(item_stems(item, content), listed_words(content))
+
+
+def item_stems(item: Item, content: str) -> TextStems:
+    """Read the stems of an item's title, content and address."""
+    return read_stems(item_text(item.title, content, item.url), analysed_as(item))
 
 
 def tag_stems(item: Item) -> list[int]:
@@ -156,7 +163,7 @@ def _named(names: Mapping[int, int], query: Query, statistics: Statistics) -> fl
 
 def text_vector(item: Item, content: str) -> TermVector:
     """Return only the term vector of `text_stems`."""
-    return term_vector(read_stems(item_text(item.title, content, item.url), analysed_as(item)))
+    return term_vector(item_stems(item, content))
 
 
 def full_text_score(item: Item, vector: TermVector, query: Query, statistics: Statistics) -> float:

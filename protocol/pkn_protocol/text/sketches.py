@@ -7,12 +7,13 @@ at once. They stay arrays, as an index wants them.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.text.analysis import STEM_BITS
+from pkn_protocol.text.analysis import ANALYSER, STEM_BITS
 from pkn_protocol.text.sketch import (
     CLASS_BITS,
     CLASS_MASK,
@@ -20,6 +21,7 @@ from pkn_protocol.text.sketch import (
     LEAST_COUNT,
     MOST_STEMS,
     BadSketch,
+    Sketch,
     decode_sketch,
     length_of_code,
     longest_of_code,
@@ -57,6 +59,19 @@ class Sketches:
 
     entries: Entries
     lengths: Sequence[int | BadSketch]
+
+    def each(self) -> list[Sketch | None]:
+        """Return the sketches one by one, and None for the invalid ones."""
+        entries = self.entries
+        order = entries.owners.argsort(kind="stable")
+        stems, classes = entries.stems[order].tolist(), entries.classes[order].tolist()
+        bounds = entries.owners[order].searchsorted(np.arange(len(self.lengths) + 1)).tolist()
+        return [
+            None
+            if isinstance(length, BadSketch)
+            else Sketch(ANALYSER, length, dict(zip(stems[begin:end], classes[begin:end], strict=True)))
+            for length, (begin, end) in zip(self.lengths, pairwise(bounds), strict=True)
+        ]
 
 
 def decode_sketches(blobs: Sequence[bytes]) -> Sketches:

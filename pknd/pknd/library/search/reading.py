@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import document_of
 from pknd.base import log
@@ -16,17 +18,24 @@ from pknd.base.threads import background_threads
 from pknd.base.wakeup import Wakeup
 from pknd.formats.media.reader import MediaReader
 from pknd.library.search.unread_comments import ReadComment, put_comments, unread_comments
-from pknd.library.search.unread_documents import Change, Unread, apply, change_of, unread
+from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
 from pknd.network.contents.content import part_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import DocumentText
+from pknd.storage.store.index.sketches import doubt
 
 
 class TextReader:
-    """Reader of unread texts, a few at a time. Questions are answered meanwhile by the words in the index."""
+    """Reader of unread texts, a few at a time. Questions are answered meanwhile by the words in the index.
 
-    def __init__(self, env: Environment, media: MediaReader) -> None:
+    `found_out` is awaited when a text has refuted its sketch, so that none of its author's counts any more.
+    """
+
+    def __init__(
+        self, env: Environment, media: MediaReader, *, found_out: Callable[[], Awaitable[None]]
+    ) -> None:
+        self._found_out = found_out
         self._env = env
         self._media = media
         self._slow: set[int] = set()
@@ -46,9 +55,14 @@ class TextReader:
                     await came.wait()
                     continue
                 changes = await loop.run_in_executor(threads, self._changes, texts)
-                await store.write(partial(_write, comments, changes))
-                # Others get a processor for as long again.
-                await asyncio.sleep(self._env.monotonic() - began)
+                for record in await store.write(partial(self._write, comments, changes)):
+                    log.event(
+                        "sketch.false", LogLevel.WARNING, author=did_key(record.author), item=record.id.hex()
+                    )
+                    await self._found_out()
+                if any(one.file is not None for one in texts):
+                    # Files may take hours in all. Other programs get the core for as long again.
+                    await asyncio.sleep(self._env.monotonic() - began)
         finally:
             threads.shutdown(wait=False, cancel_futures=True)
 
@@ -57,7 +71,7 @@ class TextReader:
         return store.read_now(lambda db: unread(db, store.files, self._slow))
 
     def _changes(self, found: Sequence[Unread]) -> list[Change]:
-        return [change_of(self._extracted(one)) for one in found]
+        return changes_of([self._extracted(one) for one in found])
 
     def _extracted(self, one: Unread) -> Unread:
         payload, kind = one.file, document_of(one.record)
@@ -69,12 +83,14 @@ class TextReader:
             # `pkn show` and `pkn verify` tell the user of a file that is gone.
             log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)
             return one
-        return replace(
-            one, text=facts.text or one.text, extracted=DocumentText(facts.text, facts.missing_text)
-        )
+        return replace(one, extracted=DocumentText(facts.text, facts.missing_text))
 
-
-def _write(comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection) -> None:
-    put_comments(db, comments)
-    if changes:
-        apply(db, changes)
+    def _write(
+        self, comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection
+    ) -> list[Record]:
+        """Return the records whose authors are doubted from now on."""
+        put_comments(db, comments)
+        if changes:
+            apply(db, changes)
+        false = [one.document.record for one in changes if one.refuted]
+        return [one for one in false if one.author != self._env.keys.author and doubt(db, one.author, one.id)]

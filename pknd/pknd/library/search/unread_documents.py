@@ -9,12 +9,17 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Sequence
+from dataclasses import replace
 
 from pkn_protocol.records.model import Item, Payload, Record
-from pkn_protocol.search.believed import document_of
+from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import plain_terms, terms_of, text_stems, without_sketch
-from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.search.documents import item_stems, plain_terms, terms_of, without_sketch
+from pkn_protocol.text.indexed import IndexedText, stems_for_index
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.text.sketch_making import make_sketches
+from pkn_protocol.text.sketches import decode_sketches
+from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.html import seen_text
@@ -22,15 +27,15 @@ from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import term_vectors, vocabulary
 from pknd.storage.store.index.document_texts import DocumentText, put_text
-from pknd.storage.store.index.doubted_authors import is_doubted
+from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.lookup import get_row
 
-AT_ONCE = 100
+AT_ONCE = 500
 """Documents that are read together …"""
-AT_ONCE_BYTES = 256 * 1024
-"""… and about so much text: some tens of milliseconds of analysis."""
+AT_ONCE_BYTES = 1024 * 1024
+"""… and about so much text: a batch that drops postings rewrites many chunks of the index."""
 
 
 @value_class
@@ -60,13 +65,17 @@ class Unread:
 
 @value_class
 class Change:
-    """Change of a document's postings: all of them `anew`, or the terms `added` and `dropped`."""
+    """Change of a document's postings: all of them `anew`, or the terms `added` and `dropped`.
+
+    `refuted`: the text shows that the record's sketch is false.
+    """
 
     document: Unread
     text: IndexedText | None = None
     anew: bool = False
     added: IndexedTerms | None = None
     dropped: Sequence[int] = ()
+    refuted: bool = False
 
 
 def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Unread]:
@@ -95,13 +104,13 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
         (json.dumps([*docs]), among, AT_ONCE),
     )
     found: list[Unread] = []
-    size = 0
+    size, all_in_doubt = 0, all_doubted(db)
     for doc, plain, public, is_whole, is_here in rows.fetchall():
         held = get_row(db, doc)
         if held is None:
             continue
         text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
-        doubted = is_doubted(db, held.record.author)
+        doubted = held.record.author in all_in_doubt
         found.append(
             Unread(doc, held.record, bool(public), bool(is_whole), bool(is_here), bool(plain), doubted, text)
         )
@@ -111,12 +120,45 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
     return found
 
 
-def change_of(one: Unread) -> Change:
-    """Work out the change of a document's postings. This analyses its text."""
+def changes_of(documents: Sequence[Unread]) -> list[Change]:
+    """Work out the changes of postings. One analysis of each text serves the index and checks the sketch."""
+    if not documents:
+        return []
+    claimed = [_believed_sketch(one) for one in documents]
+    analysed = [_analyse(one) for one in documents]
+    made = make_sketches([stems or () for _, stems in analysed])
+    changes = []
+    for one, blob, sketch, (text, stems), true in zip(
+        documents, claimed, decode_sketches(claimed).each(), analysed, made, strict=True
+    ):
+        change = _change_of(one, text, sketch)
+        # A sketch that does not decode counts as none, as one by another analyser does.
+        is_false = sketch is not None and stems is not None and blob != true
+        changes.append(replace(change, refuted=True) if is_false else change)
+    return changes
+
+
+def _believed_sketch(one: Unread) -> bytes:
     item = one.record.body
-    text = None
-    if one.text is not None and isinstance(item, Item) and item.payload is not None:
-        text = text_stems(item, seen_text(one.text, item.payload.type))
+    return (counted_sketch(item) or b"") if isinstance(item, Item) and not one.doubted else b""
+
+
+def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
+    """Return the stems for the index, and those that the sketch must be made of."""
+    item = one.record.body
+    source = (one.extracted.text if one.extracted else None) or one.text
+    if source is None or not isinstance(item, Item) or item.payload is None:
+        return None, None
+    seen = seen_text(source, item.payload.type)
+    stems = item_stems(item, seen)
+    text = stems_for_index(stems, listed_words(seen))
+    if one.text is None or one.is_whole or item.lang is None:
+        return text, None
+    return text, (stems if seen == one.text else item_stems(item, one.text)).analysed
+
+
+def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> Change:
+    item = one.record.body
     if document_of(one.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
         return Change(one, text, anew=not (one.is_here and one.is_whole and one.extracted is None))
@@ -124,7 +166,7 @@ def change_of(one: Unread) -> Change:
         # The words of a text that has gone are known only to the index. One that is here may lack its vector.
         return Change(one, text, anew=one.is_whole and not one.is_here)
     believed = without_sketch(one.record) if one.doubted else one.record
-    before = plain_terms(believed) if one.plain else terms_of(believed)
+    before = plain_terms(believed, sketch=sketch) if one.plain else terms_of(believed, sketch=sketch)
     after = terms_of(believed, text)
     if after.length != before.length or has_page(one.record):
         # Each posting says how long its document is. The index alone knows whether the words of a page count.
@@ -139,7 +181,7 @@ def change_of(one: Unread) -> Change:
 
 def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
     """Write changes in the caller's transaction, except for documents that have changed meanwhile."""
-    due = [one for one in changes if _is_due(db, one.document)]
+    due = _still_due(db, changes)
     change_documents(
         db,
         [one.added for one in due if one.added is not None],
@@ -164,7 +206,7 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
         ],
     )
     # Last, since a trigger notes a new document without text as unread.
-    db.executemany("DELETE FROM unread_document WHERE doc = ?", [(one.document.doc,) for one in due])
+    db.execute("DELETE FROM unread_document WHERE doc IN (SELECT value FROM json_each(?))", (_docs(due),))
     for one in due:
         if one.document.extracted is not None:
             put_text(db, one.document.doc, one.document.extracted)
@@ -175,14 +217,21 @@ def _believed(one: Unread) -> Record:
     return one.record if one.extracted is None else without_sketch(one.record)
 
 
-def _is_due(db: sqlite3.Connection, one: Unread) -> bool:
-    """Tell whether a document is still the one that was read.
+def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change]:
+    """Select the changes whose documents are still those that were read.
 
-    SQLite reuses row numbers, and the text may have gone.
+    SQLite reuses row numbers, and a text may have gone.
     """
-    row = db.execute(
-        "SELECT record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
-        " FROM unread_document JOIN record ON record.rowid = doc WHERE doc = ?",
-        (one.doc,),
-    ).fetchone()
-    return row is not None and row[0] == one.record.id and bool(row[1]) == one.is_here
+    now = set(
+        db.execute(
+            "SELECT doc, record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
+            " FROM unread_document CROSS JOIN record ON record.rowid = doc"
+            " WHERE doc IN (SELECT value FROM json_each(?))",
+            (_docs(changes),),
+        )
+    )
+    return [one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now]
+
+
+def _docs(changes: Sequence[Change]) -> str:
+    return json.dumps([one.document.doc for one in changes])

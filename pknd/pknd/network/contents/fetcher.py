@@ -25,7 +25,6 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.contents.block_writer import ItemGone
 from pknd.network.contents.download import ContentDownload
-from pknd.network.contents.sketch_check import SketchCheck
 from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
 from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
 from pknd.social.trust.view import CurrentView
@@ -113,12 +112,10 @@ class Fetcher:
         people: CurrentView,
         network: Network,
         room: Room,
-        sketches: SketchCheck,
         catching_up: Callable[[], bool] = lambda: False,
         reach_holder: Callable[[Record], Awaitable[None]] | None = None,
     ) -> None:
         self._env = env
-        self._sketches = sketches
         self._small = SmallContents(env.store)
         self._people = people
         self._network = network
@@ -246,7 +243,6 @@ class Fetcher:
             complete = await download.run()
             if complete:
                 self.withheld.forget({held.record.id})
-                self._sketches.content_came(held.rowid)
             return complete
         except BadManifest as error:
             self._passed.add(held.record.id)
@@ -324,16 +320,12 @@ class Fetcher:
         """Fetch a part of `in_requests`, and return the rows whose content is here now."""
         neighbours = self._people.view.neighbours
         try:
-            rows = await self._small.fetch(
+            return await self._small.fetch(
                 wanted, [link for link in self._links() if link.peer.author in neighbours]
             )
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return []
-        if rows:
-            # Not through its queue, which these would overrun.
-            await self._sketches.check(*rows)
-        return rows
 
     async def _fits(self, held: Held) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""

@@ -51,7 +51,7 @@ class _Batch:
 
 class BundleImport:
     """`take` stores records by the rules for peers, and `arrived` is told what was new. `has_room` tells
-    whether there is room for others' contents. `completed` gets the row of each record whose content came."""
+    whether there is room for others' contents."""
 
     def __init__(
         self,
@@ -61,14 +61,12 @@ class BundleImport:
         take: Take,
         arrived: Callable[[Taken], Awaitable[None]],
         has_room: Callable[[], Awaitable[bool]],
-        completed: Callable[[int], None],
     ) -> None:
         self._env = env
         self._people = people
         self._take = take
         self._arrived = arrived
         self._has_room = has_room
-        self._completed = completed
 
     async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
         """Store what a file holds, with progress and the summary last. What stands before a damaged part is
@@ -99,8 +97,6 @@ class BundleImport:
                     rows, without_room = await contents.take(batch.contents, has_room=await self._has_room())
                     complete += len(rows)
                     left_out += without_room
-                    for row in rows:
-                        self._completed(row)
                 yield Progress(reader.offset, size, path.name)
         finally:
             await asyncio.to_thread(file.close)

@@ -17,7 +17,7 @@ from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.local import local_query, statistics_of
 from pknd.library.search.texts import TextOf
-from pknd.library.search.unread_documents import Unread, apply, change_of
+from pknd.library.search.unread_documents import Unread, apply, changes_of
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.ingest import ingest
@@ -97,5 +97,5 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
     db.execute("DELETE FROM term_vector")
     db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM whole_document")
     before = {words: answer(words, texts(held)) for words in ("frost", "walk wifi", "茶 note", "C#")}
-    apply(db, [change_of(one) for one in unread])
+    apply(db, changes_of(unread))
     assert {words: answer(words, texts({})) for words in before} == before

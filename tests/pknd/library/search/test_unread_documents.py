@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.search.documents import text_stems
 from pknd.formats.capture.html import seen_text
-from pknd.library.search.unread_documents import Unread, apply, change_of, unread
+from pknd.library.search.unread_documents import Unread, apply, changes_of, unread
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
@@ -64,10 +64,9 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
         db.executemany("INSERT INTO unread_document VALUES (?, 1)", [(rowid,) for rowid, *_ in documents])
     for rowid, *_ in documents:
         set_complete(db, rowid)
-    changes = [
-        change_of(Unread(rowid, record, True, False, True, plain, False, text))
-        for rowid, record, text in documents
-    ]
+    changes = changes_of(
+        [Unread(rowid, record, True, False, True, plain, False, text) for rowid, record, text in documents]
+    )
     apply(db, changes)
     assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
     # What a reader sees of a page is shorter than its source.
@@ -83,16 +82,16 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     rowid = ingest(db, record, now=NOW).rowid
     before = held(db)
     set_complete(db, rowid)
-    apply(db, [change_of(Unread(rowid, record, True, False, True, False, False, PAGE))])
+    apply(db, changes_of([Unread(rowid, record, True, False, True, False, False, PAGE)]))
     read = held(db)
     assert read != before
     # Its blocks made room for others: it is found by its summary again.
     drop_payload(db, rowid)
-    apply(db, [change_of(Unread(rowid, record, True, True, False, False, False, None))])
+    apply(db, changes_of([Unread(rowid, record, True, True, False, False, False, None)]))
     assert held(db) == before
     assert db.execute("SELECT * FROM term_vector").fetchall() == []
     set_complete(db, rowid)
-    late = change_of(Unread(rowid, record, True, False, True, False, False, PAGE))
+    [late] = changes_of([Unread(rowid, record, True, False, True, False, False, PAGE)])
     remove_records(db, [rowid])
     # It was read before it was taken back, and comes to be written after that.
     apply(db, [late])
@@ -111,7 +110,7 @@ def test_texts_do_not_wait_for_pdfs(db: sqlite3.Connection, anna: Person, tmp_pa
 
     def read() -> list[int]:
         found = unread(db, BlockFiles(tmp_path), pdfs)
-        apply(db, [change_of(one) for one in found])
+        apply(db, changes_of(found))
         return [one.doc for one in found]
 
     pdfs: set[int] = set()
