@@ -40,6 +40,7 @@ BENCHMARKS = (
     "growth",
     "reconciliation",
     "simulation",
+    "large_team",
     "retraction",
     "busy_item",
     "page",

@@ -128,15 +128,13 @@ class ActiveView(Generic[Key]):
         return self._choose(now)
 
     def timer(self, now: float) -> ViewEffects[Key]:
-        self._wake = None
+        if self._wake is not None and now >= self._wake:
+            self._wake = None
         return self._choose(now)
 
     def _choose(self, now: float) -> ViewEffects[Key]:
-        idle = [
-            s
-            for s in self._states.values()
-            if s.candidate.key not in self._hood.neighbours and not s.dialling
-        ]
+        neighbours = self._hood.neighbours
+        idle = [s for key, s in self._states.items() if key not in neighbours and not s.dialling]
         ready = [s.candidate for s in idle if s.due <= now]
         under_way = [s.candidate for s in self._states.values() if s.dialling]
         chosen = self._hood.choose(ready, under_way, len(idle) - len(ready), now)

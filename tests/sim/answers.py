@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from pkn_protocol.reconciliation.rows import Key, RowSum
-from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.records.model import Record
 from pkn_protocol.sync.effects import ReadRecords
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, RowChange, RowName, RowsQuery, RowsRead
+from pkn_protocol.sync.facts import RowChange, RowName, RowsQuery, RowsRead
+from tests.sim.held import Place, place_of
 from tests.sim.library import Library
 from tests.sim.store import Store
 
@@ -19,17 +19,18 @@ def rows(store: Store, query: RowsQuery) -> RowsRead:
     table: dict[Key, RowSum] = {}
     for author, floor in query.authors.items():
         hashed = b""
-        for period, row in store.rows(author, query.at, floor, refused.get(author, frozenset())):
-            hashed = hashed or query.pair.hash(author)
-            table[(PUBLIC_SCOPE, hashed, period)] = row
+        for (scope, period), row in store.rows(author, query.at, floor, refused.get(author, frozenset())):
+            if query.covers(scope, author):
+                hashed = hashed or query.pair.hash(author)
+                table[(scope, hashed, period)] = row
     return RowsRead(table, store.version, store.uneven(query.authors, query.at))
 
 
 def changes(store: Store, at: int) -> list[RowChange]:
     """What the last commit has changed; `at`: the instant that comparisons name now."""
     return [
-        RowChange(RowName(PUBLIC_SCOPE, author, period), old, new, store.is_even(author, period, at))
-        for author, period, old, new in store.take_changes()
+        RowChange(_name(author, place), old, new, store.is_even(author, place, at))
+        for author, place, old, new in store.take_changes()
     ]
 
 
@@ -40,12 +41,12 @@ def ids(store: Store, query: RowsQuery, wanted: Iterable[Key]) -> dict[Key, Sequ
     found: dict[Key, Sequence[Cid]] = {}
     for scope, hashed, period in wanted:
         author = authors.get(hashed)
-        if author is None or scope != PUBLIC_SCOPE:
+        if author is None or not query.covers(scope, author):
             continue
         of_author = store.authors.get(author)
         floor, without = query.authors[author], refused.get(author, frozenset())
         if of_author is not None:
-            found[(scope, hashed, period)] = of_author.ids(period, query.at, floor, without)
+            found[(scope, hashed, period)] = of_author.ids((scope, period), query.at, floor, without)
         else:
             found[(scope, hashed, period)] = []
     return found
@@ -57,7 +58,7 @@ def records(store: Store, library: Library, effect: ReadRecords) -> tuple[tuple[
     missing: list[Cid] = []
     for cid in (*effect.ids, *named(store, library, effect.named)):
         record = store.answers.get(cid) or find(store, library, cid)
-        if record is None:
+        if record is None or place_of(record)[0] not in effect.scopes:
             missing.append(cid)
             continue
         if effect.devices:
@@ -85,12 +86,16 @@ def held(store: Store, library: Library, author: AuthorId, shorts: Collection[Sh
 def places(store: Store, library: Library, cids: Iterable[Cid]) -> dict[Cid, RowName]:
     """In which rows those are that are held."""
     found = ((cid, find(store, library, cid)) for cid in cids)
-    return {cid: RowName(PUBLIC_SCOPE, r.author, record_period(r)) for cid, r in found if r is not None}
+    return {cid: _name(r.author, place_of(r)) for cid, r in found if r is not None}
 
 
 def find(store: Store, library: Library, cid: Cid) -> Record | None:
     known = library.by_id.get(cid)
     return None if known is None else store.get(known.author, cid)
+
+
+def _name(author: AuthorId, place: Place) -> RowName:
+    return RowName(place[0], author, place[1])
 
 
 def _refused(refused: Mapping[RowName, frozenset[Cid]]) -> dict[AuthorId, frozenset[Cid]]:

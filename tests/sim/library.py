@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
 from pkn_protocol.records.model import Record
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts
+from pkn_protocol.sync.facts import RecordFacts
+from pknd.network.sync.store_reads import facts_of
 
 
 class Library:
@@ -27,12 +28,5 @@ class Library:
     def facts(self, record: Record) -> RecordFacts:
         found = self._facts.get(record.id)
         if found is None:
-            found = self._facts[record.id] = RecordFacts(
-                id=record.id,
-                author=record.author,
-                scope=PUBLIC_SCOPE,
-                time=record.time,
-                standing=record.is_standing,
-                block=record.block,
-            )
+            found = self._facts[record.id] = facts_of(record)
         return found

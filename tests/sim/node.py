@@ -16,6 +16,7 @@ from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.sync import effects as e
+from pkn_protocol.sync.facts import Circles
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.trust.vouches import standing_vouches
 from pknd.network.peers.dial_outcome import is_refusal
@@ -44,6 +45,8 @@ class Node:
         self.author = world.authors[number].author
         self.clock = world.plan.clocks[number]
         self.store = Store()
+        self.circles: Circles = {}
+        self.colleagues: frozenset[AuthorId] = frozenset()
         self.strangers: set[AuthorId] = set()
         self.met: set[int] = set()
         self.learned: dict[int, frozenset[AuthorId]] = {}
@@ -79,7 +82,7 @@ class Node:
             self.store.keep_quota(author, self.people.quota(author, len(self.strangers)))
         self.store.take_changes()
         spreading = TreeSpreading(chance=self.world.random.random)
-        self._sync = SyncNode(self.people.horizon(self.store.floors), {}, spreading=spreading)
+        self._sync = SyncNode(self.people.horizon(self.store.floors), self.circles, spreading=spreading)
         self._later(self.world.random.uniform(0, EXPIRE_EVERY_MS), self._expire)
 
     def fill(self, records: Iterable[Record]) -> None:
@@ -99,6 +102,18 @@ class Node:
         self.links.clear()
         self.by_node.clear()
 
+    def take_keys(self, circles: Circles) -> None:
+        """Hold these epochs from now on."""
+        self.circles = circles
+        self.colleagues = frozenset[AuthorId]().union(*{one.members or () for one in circles.values()})
+        if self.up:
+            self._do(self.sync.circles_changed(circles, self.now()))
+            self.world.overlay.people_changed(self.number)
+
+    @property
+    def neighbours(self) -> frozenset[AuthorId]:
+        return self.colleagues.union(self.distances)
+
     # Connections
 
     def connected(self, connection: Connection, side: int) -> None:
@@ -110,7 +125,7 @@ class Node:
         self.links[number] = self.by_node[link.other] = link
         self.met.add(link.other)
         other = self.world.authors[link.other]
-        if other.author not in self.distances:
+        if other.author not in self.neighbours:
             self.strangers.add(other.author)
         meeting = self.world.meetings.of(connection, side)
         self._do(self.sync.connected(number, meeting, self.now()))

@@ -36,9 +36,9 @@ MOST_RETRY_S = 120.0
 class Overlay:
     """The views of all nodes; one lives as long as its node runs."""
 
-    def __init__(self, world: Simulation, neighbours: int) -> None:
+    def __init__(self, world: Simulation, limits: ViewLimits) -> None:
         self._world = world
-        self._limits = ViewLimits(full=neighbours, target=neighbours, most=2 * neighbours)
+        self._limits = limits
         self._views: dict[int, ActiveView[int]] = {}
         self._failures: dict[tuple[int, int], int] = {}
         self._calls: set[frozenset[int]] = set()
@@ -53,9 +53,9 @@ class Overlay:
     def people_changed(self, node: int) -> None:
         """More people are within a node's horizon than before, or fewer."""
         world, view, now = self._world, self._views[node], self._now()
-        near = world.nodes[node].distances
+        near = world.nodes[node].neighbours
         met = world.plan.ties.met.get(node, frozenset())
-        self._do(node, view.wanted(near.keys() - {world.authors[node].author}, now))
+        self._do(node, view.wanted(near - {world.authors[node].author}, now))
         known = sorted({*map(world.number_of.__getitem__, near), *met} - {node})
         self._do(node, view.candidates([self._candidate(node, other) for other in known], now))
 
@@ -75,7 +75,8 @@ class Overlay:
         caller, author = self._world.nodes[node], self._world.authors[other].author
         distance = caller.distances.get(author)
         holds = caller.learned.get(other, frozenset({author}))
-        return NeighbourCandidate(other, trusted=distance == 1, near=distance is not None, holds=holds)
+        near = distance is not None or author in caller.colleagues
+        return NeighbourCandidate(other, trusted=distance == 1, near=near, holds=holds)
 
     def _do(self, node: int, effects: ViewEffects[int]) -> None:
         for effect in effects:
@@ -151,7 +152,7 @@ class Overlay:
         if link is None or link.connection is not connection:
             return
         brings = running.sync.brings
-        running.learned[other] = frozenset(a for a in running.distances if brings(link.number, a))
+        running.learned[other] = frozenset(a for a in running.neighbours if brings(link.number, a))
         self._do(node, self._views[node].candidate(self._candidate(node, other), self._now()))
 
     def _retry_at(self, node: int, other: int) -> float:

@@ -14,6 +14,7 @@ from math import inf
 from random import Random
 from typing import Any
 
+from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.sync.comparisons import COMPARE_EVERY_MS
@@ -76,7 +77,8 @@ class Simulation:
             handshake_bytes(self.authors[0], device, is_known=is_known) for is_known in (False, True)
         ]
         self.nodes = [Node(self, number) for number in range(settings.nodes)]
-        self.overlay = Overlay(self, settings.neighbours)
+        few = settings.neighbours
+        self.overlay = Overlay(self, ViewLimits(full=few, target=few, most=2 * few))
         self._late: dict[int, list[Act]] = defaultdict(list)
         self.stopped: set[int] = set()
 

@@ -16,13 +16,12 @@ from pkn_protocol.reconciliation.sums import (
     REFUSED_AHEAD_MS,
     STANDING_PERIOD,
     period_of,
-    record_period,
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device, Record, Retraction, Vouch
 from pkn_protocol.sync.wants import BELOW_FLOOR
 from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
-from tests.sim.held import Floor, Held
+from tests.sim.held import Floor, Held, Place, place_of
 
 
 class Status(Enum):
@@ -70,7 +69,7 @@ class Store:
         """The retraction that is the answer to whoever asks for a deleted record."""
         self.checked = 0
         self.version = 0
-        self.touched: dict[tuple[AuthorId, int], RowSum | None] = {}
+        self.touched: dict[tuple[AuthorId, Place], RowSum | None] = {}
         self._retracted: dict[tuple[Cid, AuthorId], Record] = {}
         self._items: dict[Cid, list[Record]] = {}
         """Versions by item, of items that have more than one; see `_versions`."""
@@ -109,9 +108,9 @@ class Store:
         held = self.authors.get(record.author)
         if held is None:
             held = self.authors[record.author] = Held()
-        period = record_period(record)
-        self._touch(record.author, period)
-        held.add(record, period)
+        place = place_of(record)
+        self._touch(record.author, place)
+        held.add(record, place)
         body = record.body
         if record.expires is not None:
             heappush(self._expiring, (record.expires, record.id, record.author))
@@ -183,15 +182,15 @@ class Store:
             del self.floors[author]
         return bool(lifted)
 
-    def row(self, author: AuthorId, period: int) -> RowSum | None:
+    def row(self, author: AuthorId, place: Place) -> RowSum | None:
         """Count and digest of a row with all its records; None where it has none."""
         held = self.authors.get(author)
-        return None if held is None else held.row(period)
+        return None if held is None else held.row(place)
 
-    def is_even(self, author: AuthorId, period: int, at: int) -> bool:
+    def is_even(self, author: AuthorId, place: Place, at: int) -> bool:
         """Whether all records of a row count at an instant."""
         held = self.authors.get(author)
-        return held is None or held.is_even(period, at)
+        return held is None or held.is_even(place, at)
 
     def uneven(self, authors: Iterable[AuthorId], at: int) -> frozenset[AuthorId]:
         """Those with a row of which not all records count at an instant."""
@@ -199,40 +198,40 @@ class Store:
             author
             for author in authors
             if (held := self.authors.get(author)) is not None
-            and not all(held.is_even(period, at) for period in held.odd)
+            and not all(held.is_even(place, at) for place in held.odd)
         )
 
     def rows(
         self, author: AuthorId, at: int, floor: Floor | None, refused: frozenset[Cid]
-    ) -> Iterator[tuple[int, RowSum]]:
+    ) -> Iterator[tuple[Place, RowSum]]:
         """The rows of an author from a floor on, without what a peer refused."""
         held = self.authors.get(author)
         if held is None:
             return
         cut = None if floor is None else period_of(False, floor[0])
-        for period in held.sums:
-            if cut is not None and STANDING_PERIOD < period < cut:
+        for place in held.sums:
+            if cut is not None and STANDING_PERIOD < place[1] < cut:
                 continue
-            row = held.row_at(period, at, floor if period == cut else None, refused)
+            row = held.row_at(place, at, floor if place[1] == cut else None, refused)
             if row is not None:
-                yield period, row
+                yield place, row
 
-    def take_changes(self) -> list[tuple[AuthorId, int, RowSum | None, RowSum | None]]:
-        """Author, period, the row before and now, of rows that changed: one commit."""
+    def take_changes(self) -> list[tuple[AuthorId, Place, RowSum | None, RowSum | None]]:
+        """Author, place, the row before and now, of rows that changed: one commit."""
         changes = [(*row, old, self.row(*row)) for row, old in self.touched.items()]
         self.touched = {}
         changes = [change for change in changes if change[2] != change[3]]
         self.version += bool(changes)
         return changes
 
-    def _touch(self, author: AuthorId, period: int) -> None:
-        if (author, period) not in self.touched:
-            self.touched[(author, period)] = self.row(author, period)
+    def _touch(self, author: AuthorId, place: Place) -> None:
+        if (author, place) not in self.touched:
+            self.touched[(author, place)] = self.row(author, place)
 
     def _remove(self, held: Held, record: Record) -> None:
-        period = record_period(record)
-        self._touch(record.author, period)
-        held.remove(record, period)
+        place = place_of(record)
+        self._touch(record.author, place)
+        held.remove(record, place)
 
     def ids(self) -> Mapping[AuthorId, frozenset[Cid]]:
         """All that is held, by author."""

@@ -7,7 +7,9 @@ from signed device records and the local network, so a peer cannot fill it with 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from itertools import chain
 from typing import Generic, TypeVar
 
 from pkn_protocol.records.ids import AuthorId
@@ -17,6 +19,9 @@ Key = TypeVar("Key", bound=Hashable)
 """A device, or the owner's handle for one that is not identified yet."""
 HOLDERS = 2
 """Neighbours that should hold each wanted author."""
+AUTHORS_AN_EXCHANGE, MOST_STRETCH = 16, 32
+"""Exchanges are rarer among more authors, up to so many times. A new connection costs bytes for each author,
+and one exchange by anybody heals a partition."""
 
 
 @value_class
@@ -56,7 +61,7 @@ class Neighbourhood(Generic[Key]):
         self._chance = chance
         self._wanted: frozenset[AuthorId] = frozenset()
         self._neighbours: dict[Key, NeighbourCandidate[Key]] = {}
-        self._exchange_at: float | None = None
+        self._exchanges: tuple[float, float] | None = None
         self._newcomers: set[Key] = set()
 
     @property
@@ -107,24 +112,27 @@ class Neighbourhood(Generic[Key]):
                 newcomer = self._exchanged(ready, now)
                 self._newcomers = set() if newcomer is None else {newcomer}
                 return [] if newcomer is None else [newcomer]
-        return self._pick(list(ready), under_way, room) if room > 0 else []
+        return self._pick(list(ready), under_way, room) if room > 0 and ready else []
 
     def next_exchanges(self, now: float) -> tuple[float, float]:
         """Return the times of the next exchange, with and without a missing wanted author."""
-        if self._exchange_at is None:
-            self._exchange_at = now + self.limits.exchange_every
-        early = max(0.0, self.limits.exchange_every - self.limits.exchange_when_lacking)
-        return self._exchange_at - early, self._exchange_at
+        if self._exchanges is None:
+            limits, stretch = self.limits, min(len(self._wanted) / AUTHORS_AN_EXCHANGE, MOST_STRETCH)
+            # By chance, so that some are early when all have started together.
+            every = limits.exchange_every * (1 + 2 * (stretch - 1) * self._chance() if stretch > 1 else 1)
+            self._exchanges = now + min(limits.exchange_when_lacking, every), now + every
+        return self._exchanges
 
     def _exchanged(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
         """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
-        held = self._held(self._neighbours.values())
-        gains = [(sum(a not in held for a in c.holds & self._wanted), self._chance(), c.key) for c in ready]
+        missing = self._wanted.difference(*(c.holds for c in self._neighbours.values()))
+        gains = [(len(c.holds & missing), self._chance(), c.key) for c in ready]
         gain, _, best = max(gains, key=lambda entry: entry[:2])
         early, late = self.next_exchanges(now)
         if now < (early if gain else late):
             return None
-        self._exchange_at = now + self.limits.exchange_every
+        self._exchanges = None
+        self.next_exchanges(now)
         return best if gain else ready[int(self._chance() * len(ready))].key
 
     def _pick(
@@ -134,7 +142,7 @@ class Neighbourhood(Generic[Key]):
         random."""
         chosen: list[Key] = []
         taken = [*self._neighbours.values(), *under_way]
-        held = self._held(taken)
+        held = self._held(taken) if len(taken) < self.limits.target // 2 else {}
         trusted = sum(candidate.trusted for candidate in taken)
         while len(chosen) < room and ready:
             candidate = self._best(ready, held, trusted, len(taken) + len(chosen))
@@ -152,24 +160,17 @@ class Neighbourhood(Generic[Key]):
         if friends and trusted < self.limits.target // 4:
             return friends[int(self._chance() * len(friends))]
         if taken < self.limits.target // 2:
+            rare = {author for author in self._wanted if held.get(author, 0) < HOLDERS}
             gain, _, best = max(
-                ((self._lacking(c, held), self._chance(), c) for c in ready), key=lambda entry: entry[:2]
+                ((len(c.holds & rare), self._chance(), c) for c in ready), key=lambda entry: entry[:2]
             )
             if gain:
                 return best
         return ready[int(self._chance() * len(ready))]
 
-    def _lacking(self, candidate: NeighbourCandidate[Key], held: dict[AuthorId, int]) -> int:
-        """Count the candidate's wanted authors that too few neighbours hold."""
-        return sum(held.get(author, 0) < HOLDERS for author in candidate.holds & self._wanted)
-
     def _held(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
         """Count the holders of each wanted author."""
-        held: dict[AuthorId, int] = {}
-        for candidate in candidates:
-            for author in candidate.holds & self._wanted:
-                held[author] = held.get(author, 0) + 1
-        return held
+        return Counter(chain.from_iterable(candidate.holds & self._wanted for candidate in candidates))
 
     def _least_useful(self, spared: Key | None) -> Key | None:
         """Choose a random neighbour of the lowest class to evict.

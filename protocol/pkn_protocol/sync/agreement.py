@@ -34,9 +34,10 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
     authors = {horizon.me, author}
     if author in horizon.distances:
         authors |= horizon.distances.keys()
-    for circle in (circles or {}).values():
-        if circle.open and circle.may_include(author):
-            authors |= {circle.owner, *(circle.members or ()), *circle.former}
+    shared = (one for one in (circles or {}).values() if one.open and one.may_include(author))
+    # All epochs of a circle have the same people.
+    for owner, members, former in {(one.owner, one.members, one.former) for one in shared}:
+        authors.update((owner,), members or (), former)
     return {one: horizon.floors.get(one) for one in authors - horizon.blocked - horizon.paused}
 
 
@@ -109,6 +110,10 @@ class Agreement:
     def proofs_again(self) -> CirclesShown | None:
         """Return the last proofs sent, if any."""
         return CirclesShown(self._shown[:MOST_PROOFS]) if self._shown else None
+
+    @property
+    def proof_count(self) -> int:
+        return len(self._shown)
 
     def shown(self, proofs: CirclesShown) -> None:
         """Keep the peer's proofs, since an epoch's key may arrive later."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
+from functools import cached_property
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.channel.errors import ChannelError
@@ -109,7 +110,7 @@ class RowChange:
     even: bool = True
 
 
-@value_class
+@dataclass(frozen=True)
 class RowsQuery:
     """The rows that a connection compares at an instant.
 
@@ -126,6 +127,14 @@ class RowsQuery:
 
     def scopes_of(self, author: AuthorId) -> tuple[bytes, ...]:
         return (PUBLIC_SCOPE, *self.scopes.get(author, ()), *self.open_scopes)
+
+    def covers(self, scope: bytes, author: AuthorId) -> bool:
+        """Tell whether a scope is among `scopes_of`, which has hundreds in an old circle."""
+        return scope in self._scopes_of_all or scope in self.scopes.get(author, ())
+
+    @cached_property
+    def _scopes_of_all(self) -> frozenset[bytes]:
+        return frozenset((PUBLIC_SCOPE, *self.open_scopes))
 
 
 @value_class

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from pkn_protocol.reconciliation.rows import ConnectionRoot, Key, RowSum, root_of
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, RowChange, RowsQuery, RowsRead
+from pkn_protocol.sync.facts import RowChange, RowsQuery, RowsRead
 from pkn_protocol.values import value_class
 
 MOST_LATE_CHANGES = 10_000
@@ -102,7 +102,7 @@ class KeptRoot:
             scope, author, period = change.name
             if author not in compared.authors or author in self._spoilt:
                 continue
-            if scope != PUBLIC_SCOPE and scope not in compared.scopes_of(author):
+            if not compared.covers(scope, author):
                 continue
             if author in self._odd:
                 self._spoil([author])

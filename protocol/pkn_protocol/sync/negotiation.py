@@ -19,6 +19,8 @@ TELL_AGAIN_MS = 10_000
 """Least time between retransmissions of the whole want."""
 PROVE_EVERY_MS = 300_000
 """Proofs are resent this often, since a lost one would silently exclude a circle from sync."""
+PROOFS_AN_INTERVAL = 8
+"""More proofs are resent less often, so that the epochs of an old circle add no idle traffic."""
 WANT_PATIENCE_MS = 30_000
 """Timeout for the peer's first want, which every comparison needs."""
 
@@ -100,8 +102,8 @@ class Negotiation:
                 self._out.send(message)
             self._comparisons.wants_changed()
         # A time this far ahead means that the clock was set back.
-        if self._prove_at is not None and not now < self._prove_at <= now + PROVE_EVERY_MS:
-            self._prove_at = now + PROVE_EVERY_MS
+        if self._prove_at is not None and not now < self._prove_at <= now + self._prove_every():
+            self._prove_at = now + self._prove_every()
             self._prove(now, again=True)
 
     def timer(self, now: int) -> None:
@@ -125,8 +127,11 @@ class Negotiation:
         if proofs is None and again:
             proofs = self._agreement.proofs_again()
         if proofs is not None:
-            self._prove_at = now + PROVE_EVERY_MS
+            self._prove_at = now + self._prove_every()
             self._out.send(proofs)
+
+    def _prove_every(self) -> int:
+        return PROVE_EVERY_MS * max(1, self._agreement.proof_count // PROOFS_AN_INTERVAL)
 
     def _verify(self) -> bool:
         is_new = self._agreement.verify(self._shared.circles)

@@ -31,6 +31,8 @@ class Friends:
         """Invitations with introducers, and until when (ms) each admits a guest."""
         self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Link, m.Present] = {}
+        self._sought: dict[Link, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
+        """The people sought at each peer, and their hashes. Each event asks for those of all peers."""
 
     @property
     def goes_direct(self) -> bool:
@@ -104,9 +106,11 @@ class Friends:
 
     def seek_at(self, link: Link) -> m.Seek:
         """Say what this machine asks of a peer."""
-        hashes = {author: sought_hash(author, link.peer.transcript) for author in self.wanted_through(link)}
-        guests = tuple(hashes[guest] for guest in self._memory.guests if guest in hashes)
-        people = tuple(sorted(hashes.values()))
+        wanted, transcript = self.wanted_through(link), link.peer.transcript
+        if link not in self._sought or self._sought[link][0] != wanted:
+            self._sought[link] = wanted, tuple(sorted(sought_hash(author, transcript) for author in wanted))
+        guests = tuple(sought_hash(guest, transcript) for guest in self._memory.guests if guest in wanted)
+        people = self._sought[link][1]
         return m.Seek(people[: m.MOST_SOUGHT], guests[-m.MOST_GUESTS :], self.handles_at(link))
 
     def note(self, link: Link, present: m.Present) -> None:
@@ -114,6 +118,7 @@ class Friends:
 
     def forget(self, link: Link) -> None:
         self._reports.pop(link, None)
+        self._sought.pop(link, None)
 
     def reports(self) -> list[tuple[Link, m.Present]]:
         """List what introducers have last said, helpers first and then the nearest."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.control.people import Trust
 from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
@@ -71,6 +72,9 @@ class Meetings:
         contacts = present.keys() | {contact_of(link.peer) for link in connected if link.is_relayed}
         self._plans = {one: plan for one, plan in self._plans.items() if one in contacts or plan.running}
         running = sum(plan.running for plan in self._plans.values())
+        limits, view = ViewLimits(), self.people.view
+        # If all members filled all their places, each meeting would evict one, who would then call another.
+        is_crowded = len(contacts | {contact_of(link.peer) for link in connected}) > limits.full
         pauses = []
         for contact in contacts:
             first = now + self._first_pause(contact.device)
@@ -79,7 +83,9 @@ class Meetings:
             if set(introducers) - set(plan.introducers):
                 plan.due = min(plan.due, first)
             plan.introducers = introducers
-            is_surplus = contact.device not in links and len(connected) + running >= ViewLimits().most
+            is_close = view.trust(contact.author) in (Trust.SELF, Trust.TRUSTED)
+            places = limits.target if is_crowded and not is_close else limits.most
+            is_surplus = contact.device not in links and len(connected) + running >= places
             if plan.running or is_surplus or self.direct.is_direct(contact.device):
                 continue
             if plan.due > now:

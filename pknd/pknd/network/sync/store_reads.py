@@ -65,7 +65,7 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
     found: dict[Key, list[Cid]] = {}
     for scope, hashed, period in rows:
         author = authors.get(hashed)
-        if author is None or scope not in query.scopes_of(author):
+        if author is None or not query.covers(scope, author):
             continue
         refused = query.refused.get(RowName(scope, author, period), frozenset())
         ids = ids_of_row(db, PeriodRow(scope, author, period), at=query.at, floor=query.authors[author])
@@ -117,9 +117,8 @@ def _kept_sums(
     """The kept sums of authors, in the scopes that the query asks for."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
     if len(authors) * (1 + len(query.open_scopes)) > MANY_AUTHORS:
-        of_all = {PUBLIC_SCOPE, *query.open_scopes}
         for row in db.execute(columns):
-            if row[1] in authors and (row[0] in of_all or row[0] in query.scopes.get(row[1], ())):
+            if row[1] in authors and query.covers(row[0], row[1]):
                 yield row
         return
     for author in authors:

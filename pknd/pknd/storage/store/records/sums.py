@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from pkn_protocol.reconciliation.sums import STANDING_PERIOD, PeriodSum, counts_at, period_of, sum_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
+from pknd.storage.store.rows import select_found
 
 
 @value_class
@@ -77,7 +78,9 @@ def sums_at(
     its ids. Standing records have no floor.
     """
     found: dict[PeriodRow, PeriodSum] = {}
-    for scope in scopes:
+    # An author has written in few of a circle's epochs.
+    used = "SELECT DISTINCT scope FROM found CROSS JOIN period_sum ON scope = column1 AND author = ?"
+    for (scope,) in select_found(db, used, [(scope,) for scope in scopes], author):
         for period, count, value in db.execute(
             "SELECT period, count, value FROM period_sum WHERE scope = ? AND author = ?", (scope, author)
         ):
