@@ -1,6 +1,6 @@
 """Circles of 50 and 500 members in virtual time, after three years in which 15 % left each year.
 
-The three thirds are online in turn, and each must end with every record. Then the last third idles.
+The three thirds are online in turn, and each must end with every record. The second also idles.
 """
 
 from __future__ import annotations
@@ -29,17 +29,23 @@ def run() -> list[Figure]:
 
 def measure(members: int) -> tuple[Figure, Figure]:
     team = Team(members, years=YEARS)
-    for shift in range(3):
-        team.shift()
-        if shift == 0:
-            team.write(team.replace_member())
-        if behind := team.settle():
-            raise RuntimeError(f"{len(behind)} of {members} members lack records")
+    team.shift()
+    team.write(team.replace_member())
+    _settle(team)
+    team.shift()
+    _settle(team)
     team.wait(5)
     sent = team.idle_bytes(IDLE_MINUTES)
+    team.shift()
+    _settle(team)
     return (
         Figure(
             f"{members} members, {len(team.epochs)} epochs, idle", sum(sent.values()), "B/min", details=sent
         ),
         Figure(f"most connections of one of {members}", team.most_connections, "", MOST_CONNECTIONS),
     )
+
+
+def _settle(team: Team) -> None:
+    if behind := team.settle():
+        raise RuntimeError(f"{len(behind)} of {len(team.online)} members lack records")

@@ -125,7 +125,7 @@ class Node:
         self.links[number] = self.by_node[link.other] = link
         self.met.add(link.other)
         other = self.world.authors[link.other]
-        if other.author not in self.neighbours:
+        if other.author not in self.distances and other.author not in self.colleagues:
             self.strangers.add(other.author)
         meeting = self.world.meetings.of(connection, side)
         self._do(self.sync.connected(number, meeting, self.now()))

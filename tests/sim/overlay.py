@@ -74,9 +74,10 @@ class Overlay:
     def _candidate(self, node: int, other: int) -> NeighbourCandidate[int]:
         caller, author = self._world.nodes[node], self._world.authors[other].author
         distance = caller.distances.get(author)
+        if author in caller.colleagues:
+            return NeighbourCandidate(other, trusted=distance == 1, near=True, holds=caller.colleagues)
         holds = caller.learned.get(other, frozenset({author}))
-        near = distance is not None or author in caller.colleagues
-        return NeighbourCandidate(other, trusted=distance == 1, near=near, holds=holds)
+        return NeighbourCandidate(other, trusted=distance == 1, near=distance is not None, holds=holds)
 
     def _do(self, node: int, effects: ViewEffects[int]) -> None:
         for effect in effects:
@@ -152,7 +153,7 @@ class Overlay:
         if link is None or link.connection is not connection:
             return
         brings = running.sync.brings
-        running.learned[other] = frozenset(a for a in running.neighbours if brings(link.number, a))
+        running.learned[other] = frozenset(a for a in running.distances if brings(link.number, a))
         self._do(node, self._views[node].candidate(self._candidate(node, other), self._now()))
 
     def _retry_at(self, node: int, other: int) -> float:

@@ -8,13 +8,20 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Iterable
+from functools import partial
 
 from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.circles import NONCE_BYTES, EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
-from pkn_protocol.sync.facts import Circle, Circles
+from pkn_protocol.sync.effects import Compute, Computed, Effect, ReadRows
+from pkn_protocol.sync.facts import Circle, Circles, RowsQuery, RowsRead
+from pkn_protocol.sync.kept_root import roots_read
+from pkn_protocol.sync.wants import PairKey
+from tests.sim import answers
+from tests.sim.meetings import Meetings
+from tests.sim.node import Node
 from tests.sim.overlay import Overlay
 from tests.sim.people import Texts
 from tests.sim.plan import WALL_START_MS
@@ -27,6 +34,36 @@ _SETTLE_MINUTES = 10
 _NOTES_A_SHIFT = 5
 
 
+class _OnePairKey(Meetings):
+    """With one key for all pairs, a member's connections have equal rows, which are then summed only once."""
+
+    def _pair(self, one: int, other: int) -> PairKey:
+        return super()._pair(0, 1)
+
+
+class _Member(Node):
+    """A node that remembers its last rows and their roots. This saves most of a run's time."""
+
+    _rows: tuple[RowsQuery, RowsRead] | None = None
+    _roots: tuple[object, Computed] | None = None
+
+    def _read_rows(self, effect: ReadRows) -> None:
+        if self._rows is None or self._rows[1].version != self.store.version or self._rows[0] != effect.query:
+            self._rows = effect.query, answers.rows(self.store, effect.query)
+        self._answer(effect, self._rows[1])
+
+    def _carry_out(self, effect: Effect) -> None:
+        match effect:
+            case Compute(work=partial(func=function, args=(_, rows), keywords={"whole": True})) if (
+                function is roots_read
+            ):
+                if self._roots is None or self._roots[0] is not rows:
+                    self._roots = rows, effect.run()
+                self._answer(effect, self._roots[1])
+            case _:
+                super()._carry_out(effect)
+
+
 class Team(Simulation):
     """`online` and `offline` are the members, the first to change their state first."""
 
@@ -35,9 +72,20 @@ class Team(Simulation):
         people = members + leavers + 1
         super().__init__(
             Settings(
-                people, seed, breaks=0, friends=0, hubs=0, strangers=0, before=0, max_disk=2**40, decode=False
+                people,
+                seed,
+                breaks=0,
+                friends=0,
+                hubs=0,
+                strangers=0,
+                before=0,
+                max_disk=2**40,
+                decode=False,
+                clock_minutes=0,
             )
         )
+        self.meetings = _OnePairKey(self.authors, self.library, seed)
+        self.nodes = [_Member(self, number) for number in range(people)]
         self.overlay = Overlay(self, ViewLimits())
         self.online, self.offline = deque[int](), deque(range(members))
         self.epochs = [EpochKey(self.random.randbytes(32))]

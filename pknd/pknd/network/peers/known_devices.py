@@ -67,15 +67,20 @@ class NeighbourCandidates:
         self._devices.met(device, author)
 
     def describe(self, device: DeviceId) -> NeighbourCandidate[Key]:
-        """Describe a device to the dialer. It has at least its own author's records."""
+        """Describe a device to the dialer. It has the records of its author and of common circles."""
         author, view = self._devices.author(device), self._people.view
         if author is None:
             return NeighbourCandidate(device)
+        holds = self._held_by.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset())
+        for people in view.colleagues.values():
+            if author in people:
+                # No copy in the usual case, since the dialer describes hundreds of colleagues in each turn.
+                holds = people if holds - {view.me} <= people else holds | people
         return NeighbourCandidate(
             device,
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
             near=author in view.neighbours,
-            holds=self._held_by.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset()),
+            holds=holds,
         )
 
     async def learn(self) -> None:
