@@ -26,6 +26,8 @@ class ImportRequest:
     also: tuple[str, ...] = ()
     keep_metadata: bool = False
     widen: bool | None = None
+    pages: bool = False
+    """New and changed notes become pages, which other people can edit."""
 
 
 @dataclass(frozen=True, slots=True)

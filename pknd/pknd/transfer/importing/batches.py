@@ -17,7 +17,7 @@ from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.analysis import Analysed
 from pknd.library.authoring.drafts import wording_of
@@ -56,7 +56,7 @@ class _Drafted:
 
 
 class BatchWriter:
-    """Writer of the planned files of one import. `traces`: as in `Draft`."""
+    """Writer of the planned files of one import. `traces`: as in `Draft`. `pages`: notes become pages."""
 
     def __init__(
         self,
@@ -67,6 +67,7 @@ class BatchWriter:
         plans: Mapping[int, Plan],
         *,
         traces: bool,
+        pages: bool,
     ) -> None:
         self._env = env
         self._publisher = publisher
@@ -74,6 +75,7 @@ class BatchWriter:
         self._survey = survey
         self._plans = plans
         self._traces = traces
+        self._pages = pages
         self._run: int | None = None
         self._handles: dict[int, bytes] = {}
         self.done = Written()
@@ -168,6 +170,8 @@ class BatchWriter:
             targets = targets_of(survey, number, self._handle)
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
+            if self._pages and draft.captured.kind is ItemKind.NOTE:
+                draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
             if draft.item is None and survey.files[number].readers.most:
                 draft = replace(draft, is_attached=True)
             try:

@@ -163,7 +163,13 @@ class Importer:
         planned = await asyncio.to_thread(self._plan, survey, request)
         withheld = await asyncio.to_thread(withheld_files, survey, people, refuses=chosen is None)
         writer = BatchWriter(
-            self._env, self._publisher, pool, survey, planned.new, traces=request.keep_metadata
+            self._env,
+            self._publisher,
+            pool,
+            survey,
+            planned.new,
+            traces=request.keep_metadata,
+            pages=request.pages,
         )
         done, linked = writer.done, 0
         if not request.dry_run:
