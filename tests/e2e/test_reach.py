@@ -88,6 +88,24 @@ def test_two_homes_join_by_an_invitation_and_then_need_the_introducer_no_more(tm
             exchange_files(anna, bruno)
 
 
+@long
+def test_a_guest_joins_a_circle_through_a_member_whom_nobody_trusts(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        hugo = net.server("Hugo")
+        anna, bruno = net.laptop("Anna", net.home()), net.laptop("Bruno", net.home(random_ports=True))
+        with faultless(hugo, anna, bruno):
+            anna.pkn("circle", "new", "aero")
+            anna.publish("# Handbook", "--to", "aero")
+            anna.dial(hugo)
+            assert hugo.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])["state"] == "joined"
+            wait_for("Hugo's consent", lambda: bool(anna.pkn("invite", "--circle", "aero")["introducers"]))
+            assert not anna.pkn("invite")["introducers"]
+            assert (
+                bruno.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])["state"] == "joined"
+            )
+            wait_for("the handbook", lambda: bruno.titles("handbook") == ["Handbook"])
+
+
 def test_a_common_friend_connects_directly_where_routers_allow_it_and_relays_elsewhere(
     tmp_path: Path,
 ) -> None:

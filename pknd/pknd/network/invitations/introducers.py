@@ -25,10 +25,10 @@ class Introducers:
     reach: Reach
     reached: Callable[[Link], Awaitable[None]]
 
-    def available(self) -> Iterator[Address]:
-        """List connected friends whom a guest can dial, helpers first."""
+    def available(self, circle: str | None) -> Iterator[Address]:
+        """List connected friends whom a guest can dial, helpers first. A circle's members count too."""
         for link, told in self.reach.friends.reports():
-            if not (told.trusts and self.reach.friends.trusts(link)):
+            if not (told.trusts and self.reach.friends.may_bring_guests(link, circle)):
                 continue
             if link.outbound and link.route.way is Way.DIALLED and is_public(link.address):
                 yield Address(*link.remote)

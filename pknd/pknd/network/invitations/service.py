@@ -104,7 +104,7 @@ class InvitationDesk:
         # The local network comes first. Its further addresses give way to those for the internet.
         own = self._addresses()
         first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()), pin=pin)
-        introducers = fitting_introducers(self._introducers.available(), first, pin)
+        introducers = fitting_introducers(self._introducers.available(circle), first, pin)
         admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,

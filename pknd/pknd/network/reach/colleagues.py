@@ -48,7 +48,11 @@ class ColleagueAddresses:
     def shares_with(self, link: Link) -> bool:
         """Tell whether a peer may name this machine's address to colleagues, and theirs to this machine."""
         is_direct = self._config.config.reach == "direct" and link.route.way is Way.DIALLED
-        return is_direct and bool(self._people.view.circles_with(link.peer.author))
+        return is_direct and bool(self._common(link))
+
+    def _common(self, link: Link) -> list[frozenset[AuthorId]]:
+        circles = (one.people for one in self._people.view.circles.values())
+        return [people for people in circles if link.peer.author in people]
 
     def note(self, link: Link, message: m.Seek | m.Present) -> None:
         """Keep a peer's message, which may come before the news of a new member."""
@@ -94,12 +98,13 @@ class ColleagueAddresses:
         if not (named and self.shares_with(link)):
             return []
         view = self._people.view
-        common = [people for people in view.colleagues.values() if link.peer.author in people]
+        common = self._common(link)
         return [
             (contact, listener)
             for contact, listener in named
             if contact.device != link.peer.device
             and (contact.author, contact.device) not in view.removed
+            and contact.author not in view.blocked
             and any(contact.author in people for people in common)
             and is_beside(listener, link.address)
         ]

@@ -27,8 +27,8 @@ class Friends:
         self._config = config
         self._people = people
         self._memory = memory
-        self._handles: dict[bytes, int] = {}
-        """Invitations with introducers, and until when (ms) each admits a guest."""
+        self._handles: dict[bytes, tuple[int, str | None]] = {}
+        """Invitations with introducers, until when (ms) each admits a guest, and into which circle."""
         self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Link, m.Present] = {}
         self._sought: dict[Link, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
@@ -53,7 +53,7 @@ class Friends:
         for saved in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
             if (content := saved.content).introducers:
                 until = content.expires if saved.joined is None else saved.joined + _USED_MS
-                handles[invitation_handle(content.secret)] = until
+                handles[invitation_handle(content.secret)] = until, saved.circle
                 if saved.person is not None and saved.person not in self._memory.guests:
                     self._memory.guests.append(saved.person)
         self._handles = handles
@@ -97,12 +97,19 @@ class Friends:
         wanted, removed = self.wanted_through(link), self._people.view.removed
         return [one for one in contacts if one.author in wanted and (one.author, one.device) not in removed]
 
+    def may_bring_guests(self, link: Link, circle: str | None) -> bool:
+        return self.trusts(link) or link.peer.author in self._people.view.members(circle or "")
+
     def handles_at(self, link: Link) -> tuple[bytes, ...]:
         """List the invitations whose guests a peer may bring."""
-        if link.is_relayed or not (self.takes_part and self.trusts(link)):
+        if link.is_relayed or not self.takes_part:
             return ()
         now = self._env.now()
-        return tuple(handle for handle, until in self._handles.items() if now < until)[-m.MOST_GUESTS :]
+        return tuple(
+            handle
+            for handle, (until, circle) in self._handles.items()
+            if now < until and self.may_bring_guests(link, circle)
+        )[-m.MOST_GUESTS :]
 
     def seek_at(self, link: Link) -> m.Seek:
         """Say what this machine asks of a peer."""

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.gossip.neighbourhood import ViewLimits
+from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, ViewLimits
 from pkn_protocol.records.ids import DeviceId
 from pknd.network.peers.dial_outcome import (
     FIRST_SECONDS,
@@ -364,6 +364,27 @@ async def test_of_too_many_that_dialled_us_one_has_time_to_join_and_is_dropped()
     now = GUEST_SECONDS
     await run_until(lambda: len(connections.connected) == 8, dialling)
     assert not connections.dialled
+
+
+async def test_a_crowded_friend_is_dialled_again_when_the_last_other_one_goes() -> None:
+    now, connections = 0.0, Scripted({HERE: ADA})
+    dialling = Dialer(
+        ME,
+        connections,
+        clock=lambda: now,
+        chance=lambda: 0.0,
+        known=list,
+        describe=lambda device: NeighbourCandidate(device, near=True),
+    )
+    dialling.remember(ADA, [HERE], "manual")
+    dialling.met(BRUNO)
+    dialling.lost(ADA, refused=True, crowded=True)
+    now += 2 * SHORT_SECONDS
+    await settled(dialling, connections)
+    assert not connections.dialled
+    dialling.lost(BRUNO)
+    now += 2 * SHORT_SECONDS
+    await run_until(lambda: ADA in connections.connected, dialling)
 
 
 def test_who_was_sent_away_since_there_were_too_many_is_not_dialled_soon() -> None:

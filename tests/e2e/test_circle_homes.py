@@ -1,0 +1,90 @@
+"""A circle's links and withheld changes after a restore or a repair, and on a second machine."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from tests.support.harness import Node, running, wait_for
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, join, until_read, write
+
+
+def listed(node: Node) -> set[str]:
+    return {one["title"] for one in node.pkn("list", "--circle", "aero")["items"]}
+
+
+def withheld(node: Node) -> int:
+    return int(node.pkn("circle", "show", "aero")["work"]["withheld_total"])
+
+
+def damage(node: Node, table: str) -> None:
+    [(offset,)] = node.asked_of_disk(
+        "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table
+    )
+    with (node.home / "pkn.db").open("r+b") as file:
+        file.seek(offset)
+        file.write(bytes(512))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lost", ["home", "peer", "former_member", "listed_record"])
+def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str) -> None:
+    anna, bruno, xenia = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Xenia"))
+    with running(anna, bruno, xenia):
+        anna.pkn("circle", "new", "aero")
+        link = anna.pkn("invite", "--circle", "aero")["invitation"]
+        bruno.pkn("join", link)
+        xenia.pkn("join", link)
+        hers = xenia.publish("# Hers\n\nKept.", "--to", "aero")
+        wait_for("her note", lambda: listed(anna) == listed(bruno) == {"Hers"})
+        assert "Kept" in anna.pkn("show", hers)["text"]
+        bruno.stop()
+        xenia.stop()
+        anna.pkn("circle", "remove", "aero", "Xenia")
+        anna.stop()
+        xenia.start().connect(bruno.start())
+        xenia.pkn("retract", hers, "--yes")
+        xenia.publish("# Late", "--to", "aero")
+        wait_for("her changes", lambda: listed(bruno) == {"Late"})
+        xenia.stop()
+        anna.start().connect(bruno)
+        wait_for("both to be withheld", lambda: withheld(anna) == 2)
+        bruno.stop()
+        anna.pkn("invite", "--circle", "aero")
+        backup = str(tmp_path / "backup")
+        anna.pkn("backup", backup)
+        anna.stop()
+        try:
+            if lost == "home":
+                anna.pkn("restore", backup, "--yes")
+            else:
+                damage(anna, lost)
+                assert anna.pkn("repair", "--yes")["repaired"]
+        finally:
+            anna.run("down")
+        anna.start()
+        assert (listed(anna), withheld(anna)) == ({"Hers"}, 2)
+        assert "Kept" in anna.pkn("show", hers)["text"]
+        assert "open" not in [one["state"] for one in anna.pkn("invite", "list")["invitations"]]
+
+
+async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    laptop = another_machine(bruno)
+    async with anna.running() as a:
+        await a.social.circles.new("aero", CircleRequest())
+        await write(anna, "Handbook", "aero")
+        link = await a.network.invitations.invite(InviteRequest(circle="aero"))
+        async with bruno.running() as b:
+            await b.network.joins.join(JoinRequest(link.invitation))
+            await join(laptop, bruno)
+            async with laptop.running():
+                await until_read(laptop, "Handbook")
+                await until("the laptop to meet Anna", lambda: len(a.network.channel.links) == 2)
+        async with laptop.running():
+            await write(laptop, "Wings", "aero")
+            await until_read(anna, "Wings")
