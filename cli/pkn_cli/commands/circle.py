@@ -1,4 +1,4 @@
-"""`pkn circle`: new, list, show, add, remove, admin, unlink, accept, delete, leave, join."""
+"""`pkn circle`: new, list, show, add, remove, admin, unlink, accept, delete, leave, join, continue."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from pkn_protocol.control.circles import (
     ADD_TO_CIRCLE,
     CIRCLE,
     CIRCLES,
+    CONTINUE_CIRCLE,
     DELETE_CIRCLE,
     END_LINKS,
     JOIN_CIRCLE,
@@ -84,7 +85,8 @@ def list_circles(app: App) -> None:
     else:
         app.note(f"no circles yet; to make one: {app.typed('circle new NAME PERSON...')}")
     for one in found:
-        if not one.joined:
+        _offers(app, one)
+        if not (one.joined or one.continuations):
             joining = app.typed(f"circle join {shlex.quote(one.name)}")
             app.note(f"{_called(one.owner)} has a circle {one.name!r} with you; to be in it: {joining}")
 
@@ -230,8 +232,36 @@ def join(app: App, name: str) -> None:
     _changed(app, app.answer(JOIN_CIRCLE.of(name)))
 
 
+@command("continue", prints="the circle's name and its people.", examples=["pkn circle continue aero"])
+@click.argument("name")
+@_YES
+def continue_(app: App, name: str, yes: bool) -> None:
+    """Continue a circle whose admins have gone.
+
+    You become its only admin. It keeps its name, its items and its other members. Each of them comes along
+    with pkn circle join. This also works after an admin has removed everybody.
+    """
+    _changed(
+        app, confirming(lambda sure: app.answer(CONTINUE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes)
+    )
+
+
+def _offers(app: App, shown: Circle) -> None:
+    for one in shown.continuations:
+        name = shlex.quote(one.name)
+        app.note(
+            f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
+        )
+        app.note(f"to come along: {app.typed(f'circle join {name}')}")
+        app.note(f"to decline: {app.typed(f'circle leave {name}')}")
+    if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
+        app.note(
+            f"no admin is left; to become one: {app.typed(f'circle continue {shlex.quote(shown.name)}')}"
+        )
+
+
 def _changed(app: App, changed: Circle, ended: str = "") -> None:
-    if ended:
+    if ended and not (ended == "left" and changed.warnings and changed.joined):
         app.say(f"You have {ended} {harmless(changed.name)}")
     else:
         _print(app, changed)
@@ -245,6 +275,7 @@ def _print(app: App, shown: Circle) -> None:
     rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
+    _offers(app, shown)
     if shown.admin and shown.leavers:
         app.note(f"left, and can come back until you remove them: {', '.join(map(_called, shown.leavers))}")
     if shown.outdated:
@@ -275,7 +306,20 @@ def _called(member: CircleMember) -> str:
     return claimed_name(member.name) if member.claimed else harmless(member.name)
 
 
-for _subcommand in (new, list_circles, show, add, remove, admin, unlink, accept, delete, leave, join):
+for _subcommand in (
+    new,
+    list_circles,
+    show,
+    add,
+    remove,
+    admin,
+    unlink,
+    accept,
+    delete,
+    leave,
+    join,
+    continue_,
+):
     circle.add_command(_subcommand)
 
 COMMAND = circle

@@ -21,6 +21,14 @@ class CircleMember:
 
 
 @dataclass(frozen=True, slots=True)
+class Continuation:
+    """An offer to continue a circle as its admin. Join `name` to accept it, or leave that to decline."""
+
+    name: str
+    founder: CircleMember
+
+
+@dataclass(frozen=True, slots=True)
 class Circle:
     """A circle that the user is in. `name` can be typed wherever an audience can.
 
@@ -49,6 +57,7 @@ class Circle:
     """Members whose pkn knows nothing of several admins, as far as this machine has met them."""
     links: int = 0
     """Open links, those of other admins too."""
+    continuations: tuple[Continuation, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,5 +90,11 @@ ACCEPT_IN_CIRCLE = Route(
 DELETE_CIRCLE = Route("POST /v1/circles/{circle}/delete", NOTHING, Circle, "Delete an own circle")
 LEAVE_CIRCLE = Route(
     "POST /v1/circles/{circle}/leave", CircleRequest, Circle, "Leave a circle; reads only `yes`"
+)
+CONTINUE_CIRCLE = Route(
+    "POST /v1/circles/{circle}/continue",
+    CircleRequest,
+    Circle,
+    "Continue a circle as its admin; takes only `yes`",
 )
 JOIN_CIRCLE = Route("POST /v1/circles/{circle}/join", NOTHING, Circle, "Join another person's circle")

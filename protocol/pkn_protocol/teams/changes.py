@@ -12,7 +12,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record, sign_record, verify_record
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
-from pkn_protocol.records.limits import AUDIENCE_BYTES, KIND_BYTES, TIME_MOST
+from pkn_protocol.records.limits import KIND_BYTES, TIME_MOST
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Unknown
 from pkn_protocol.records.rosters import (
     MEMBER_NAME_BYTES,
@@ -36,7 +36,7 @@ RETRACTION_BYTES = 768
 class Add:
     """A seat. Without the `past` it reads the rosters' epochs from the number `first` on, if that is given.
 
-    `continues` is the audience of an older circle, and counts in a first change alone.
+    A first change that `continues` the circle may be anybody's.
     """
 
     person: AuthorId
@@ -44,7 +44,7 @@ class Add:
     admin: bool = False
     past: bool = True
     first: int | None = None
-    continues: str | None = None
+    continues: bool = False
 
 
 @value_class
@@ -88,7 +88,7 @@ class Lost:
 
 @value_class
 class OldEpoch:
-    """An epoch from the time of the rosters."""
+    """An epoch from before the first change."""
 
     tag: bytes
     number: int
@@ -96,7 +96,7 @@ class OldEpoch:
 
 @value_class
 class Former:
-    """A former member from the time of the rosters."""
+    """A former member from before the first change."""
 
     person: AuthorId
     name: str = ""
@@ -176,7 +176,8 @@ def read_change(record: Record) -> Change:
     seat, act = fields.optional_record("seat"), _act(fields)
     if seat is None:
         founds = isinstance(act, Add) and act.admin and act.person == record.author
-        if not founds or record.replaces or named_circle(record.author, name) != circle:
+        is_entitled = (isinstance(act, Add) and act.continues) or named_circle(record.author, name) == circle
+        if not (founds and is_entitled) or record.replaces:
             raise BadField("seat: only the founder's first change has none")
     if isinstance(act, Lost):
         person, device = act.device
@@ -217,7 +218,7 @@ def _act(f: Fields) -> Act:
     match f.text("act", KIND_BYTES):
         case "add":
             first = f.optional_integer("first", 0, MOST_EPOCHS)
-            continues = f.optional_text("continues", AUDIENCE_BYTES)
+            continues = f.take("continues") is True
             act = Add(_person(f), _name(f), f.flag("admin"), f.flag("past"), first, continues)
         case "remove":
             act = Remove(_person(f), f.flag("quit"))
@@ -248,7 +249,7 @@ def _fields(act: Act) -> dict[str, Value | None]:
     match act:
         case Add(person, name, admin, past, first, continues):
             fields = {"act": "add", "person": person, "name": member_name(name), "admin": admin, "past": past}
-            fields |= {"first": first, "continues": continues}
+            fields |= {"first": first, "continues": continues or None}
         case Remove(person, quits):
             fields = {"act": "remove", "person": person, "quit": quits}
         case Key(hashed):

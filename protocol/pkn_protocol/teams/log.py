@@ -31,6 +31,8 @@ from pkn_protocol.teams.changes import (
 A = TypeVar("A", bound=Act)
 K = TypeVar("K")
 
+ORIGINAL = b""
+"""The root of the changes that the owner of a circle's audience began."""
 MOST_PEOPLE = 500
 """An admin adds nobody beyond them. Each epoch costs a proof on every connection."""
 MOST_CHANGES = 20_000
@@ -52,8 +54,10 @@ class NotEntitled(ValueError):
 class ChangeLog:
     """An immutable set of valid changes, with all that they know. `changes` has parents first."""
 
-    def __init__(self, circle: str) -> None:
+    def __init__(self, circle: str, root: bytes = ORIGINAL) -> None:
         self.circle = circle
+        self.root = root
+        """The id of the first change of a continuation."""
         self.changes: list[Change] = []
         self.heads: set[Cid] = set()
         self.lost: set[tuple[AuthorId, DeviceId]] = set()
@@ -262,7 +266,7 @@ class ChangeLog:
         if change.circle != self.circle or self._losses.get((change.author, change.by), 0) & knows:
             return False
         if change.seat is None:
-            return True
+            return root_begun_by(change) == self.root
         seat, act = self._places.get(change.seat), change.act
         if seat is None or not (self._seats.get(change.author, 0) & knows) >> seat & 1:
             return False
@@ -313,6 +317,10 @@ class ChangeLog:
             if (place := due.pop()) not in self._void:
                 self._void[place] = cause
                 due += _bits(self._voidable.get(place, 0))
+
+
+def root_begun_by(first: Change) -> bytes:
+    return first.id if isinstance(first.act, Add) and first.act.continues else ORIGINAL
 
 
 def _include(sets: dict[K, int], key: K, place: int) -> None:

@@ -19,7 +19,7 @@ from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, device_block, founded,
 
 A, B, C, D, E, F = PEOPLE.values()
 KEY = Key(bytes(32))
-ACTS: list[Act] = [Add(E, "E", first=1, continues=CIRCLE), Remove(D), KEY, Link(bytes(32), 1), Former(F)]
+ACTS: list[Act] = [Add(E, "E", first=1, continues=True), Remove(D), KEY, Link(bytes(32), 1), Former(F)]
 ACTS += [OldEpoch(bytes(16), 1), lost("b", final=False)]
 
 

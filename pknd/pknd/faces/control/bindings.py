@@ -185,6 +185,7 @@ def _people(router: Router, to: Services) -> None:
     bind(circles.DELETE_CIRCLE, to.circles.delete)
     bind(circles.LEAVE_CIRCLE, to.circles.leave)
     bind(circles.JOIN_CIRCLE, to.circles.join)
+    bind(circles.CONTINUE_CIRCLE, to.circles.continue_)
 
 
 def _network(router: Router, to: Services) -> None:

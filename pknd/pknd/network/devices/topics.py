@@ -27,6 +27,7 @@ from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.other_devices import take_epoch, take_opinion
 from pknd.storage.store.social.peers import add_address, peers
 from pknd.storage.store.social.people import choose_petname, chosen_petnames, holder_of_petname, opinions
+from pknd.storage.store.social.teams import choose_root, chosen_roots
 
 _LATEST = 2**48
 _TEXT_BYTES = limits.RECORD_BYTES
@@ -124,6 +125,14 @@ def _write_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -
     choose_circle(db, name, is_in=value == b"in")
 
 
+def _read_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return chosen_roots(db)
+
+
+def _write_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    choose_root(db, name, value)
+
+
 def _read_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {device.hex(): name.encode() for device, name in device_names(db).items()}
 
@@ -218,6 +227,7 @@ TOPICS: Mapping[str, Topic] = {
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
     "chosen": Topic(_read_chosen, _write_chosen),
     "circle": Topic(_read_choices, _write_choice),
+    "continued": Topic(_read_roots, _write_root, can_unset=True),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),
     "device": Topic(_read_names, _write_name),

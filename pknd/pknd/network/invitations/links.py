@@ -28,6 +28,7 @@ from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
 from pknd.social.people.service import People
+from pknd.social.trust.continuations import follow_link
 from pknd.social.trust.named_circles import keys_for
 from pknd.social.trust.seats import admit_guest, link_of, managed_circle
 from pknd.storage.environment import Environment
@@ -163,6 +164,7 @@ async def enter_circle(
         await changes.pull(host, audience, wanted=True)
 
     def join(db: sqlite3.Connection) -> bool:
+        follow_link(db, env.keys.author, audience, saved.content, link_of(saved).key)
         circle = known_circle(db, audience)
         if circle is None or env.keys.author not in circle.people:
             return False

@@ -11,6 +11,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
 from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.continuations import offers
 from pknd.social.trust.holders import kept_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
@@ -69,6 +70,13 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         if view.me in circle.admins and _withheld(db, view, audience):
             text = f"{name} has late changes by former members, which count only if you accept them"
             alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
+    for offer in offers(db, view.me, view.blocked):
+        # A stranger must not raise an alert by inventing a circle.
+        if offer.id in view.circles or offer.owner in view.trusted:
+            text = (
+                f"{view.name(offer.owner)[0]} continues {offer.name} as its admin, and asks you to come along"
+            )
+            alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
     return alerts
 
 

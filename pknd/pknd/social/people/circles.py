@@ -10,7 +10,7 @@ from dataclasses import replace
 from unicodedata import normalize
 
 from pkn_protocol.channel.messages import JoinState, Seat
-from pkn_protocol.control.circles import Circle, CircleMember, CircleRequest, Circles
+from pkn_protocol.control.circles import Circle, CircleMember, CircleRequest, Circles, Continuation
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.steps import NextStep, Step
@@ -30,10 +30,18 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.social.people.circle_work import circle_work
+from pknd.social.people.continuing import Continuing, offer_called
 from pknd.social.people.references import find_person
 from pknd.social.people.service import People
 from pknd.social.people.teams import TeamActs, check_size
-from pknd.social.trust.audiences import circle_label, circles_called, find_circle, find_own_circle
+from pknd.social.trust.audiences import (
+    circle_label,
+    circles_called,
+    find_circle,
+    find_own_circle,
+    full_circle_name,
+)
+from pknd.social.trust.continuations import offers
 from pknd.social.trust.departures import write_departure, writing_key
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
@@ -60,6 +68,7 @@ class NamedCircles:
 
     def __init__(self, env: Environment, people: People) -> None:
         self.teams = TeamActs(env, people)
+        self._continuing = Continuing(env, people, self.teams)
         self.tell_admin: Callable[[AnyCircle, Seat], Awaitable[JoinState]]
         """Set by the network."""
         self._refreshed = Wakeup()
@@ -76,6 +85,8 @@ class NamedCircles:
                 *view.circles.values(),
                 *(one for one in view.offered.values() if _is_offered(view, one)),
             ]
+            listed = {one.id for one in known}
+            known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
             return Circles(tuple(shown_circle(db, view, one) for one in known))
 
@@ -83,7 +94,7 @@ class NamedCircles:
 
     async def circle(self, ref: str) -> Circle:
         view = self._people.view
-        found = _any_circle(view, ref)
+        found = await self._env.store.read(lambda db: _any_circle(db, view, ref))
 
         def work(db: sqlite3.Connection) -> Circle:
             kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
@@ -144,6 +155,11 @@ class NamedCircles:
                 "earlier links find them only on the local network or through you; make a new link"
             )
         return replace(shown, warnings=tuple(warnings))
+
+    async def continue_(self, ref: str, request: CircleRequest) -> Circle:
+        """Continue a circle whose admins have gone, as its admin."""
+        circle, warnings = await self._continuing.begin(ref, yes=request.yes)
+        return replace(await self._present(circle), warnings=tuple(warnings))
 
     async def unlink(self, ref: str) -> Circle:
         """End all links into a circle, those of other admins too."""
@@ -267,6 +283,10 @@ class NamedCircles:
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
         """Leave a circle: nothing of it comes any more."""
+        if (offer := await self._continuing.decline(ref)) is not None:
+            return _with_warning(
+                await self._present(offer), f"you are no longer asked to follow {self._called(offer.owner)}"
+            )
         circle = find_circle(self._people.view, ref)
         me = self._people.view.me
         if isinstance(circle, Team):
@@ -295,6 +315,8 @@ class NamedCircles:
 
     async def join(self, ref: str) -> Circle:
         """Be in a circle again, or in one of somebody whom the user does not trust."""
+        if (followed := await self._continuing.come_along(ref)) is not None:
+            return replace(await self._present(followed[0]), warnings=tuple(followed[1]))
         view = self._people.view
         known = view.offered if circles_called(view.offered, view, ref) else view.circles
         circle = find_circle(view, ref, known)
@@ -419,13 +441,15 @@ def _found(
     return found
 
 
-def _any_circle(view: PeopleView, ref: str) -> AnyCircle:
+def _any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
     """A circle that the user is in, or else one that they could join."""
     try:
         return find_circle(view, ref)
     except DomainError as error:
-        if error.code != ErrorCode.NO_SUCH_CIRCLE or not view.offered:
+        if error.code != ErrorCode.NO_SUCH_CIRCLE:
             raise
+        if not circles_called(view.offered, view, ref) and (offer := offer_called(db, view, ref)):
+            return offer
         return find_circle(view, ref, view.offered)
 
 
@@ -447,6 +471,11 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         items=items_in(db, circle.epochs),
         leavers=tuple(map(member, sorted(circle.leavers))),
         admin=view.me in circle.admins and circle.id in view.circles,
+        continuations=tuple(
+            Continuation(full_circle_name(view, one), member(one.owner))
+            for one in offers(db, view.me, view.blocked)
+            if one.id == circle.id
+        ),
         owner_left=circle.owner not in circle.people,
         voided=tuple(map(member, sorted(team.voided))) if team else (),
         outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),

@@ -65,7 +65,7 @@ class People:
         self._max_disk = max_disk
         self._publisher: RecordWriter | None = None
         self._changed: Callable[[], Awaitable[None]] | None = None
-        self._online: Callable[[], frozenset[AuthorId]] = frozenset
+        self.online: Callable[[], frozenset[AuthorId]] = frozenset
         self._reading = asyncio.Lock()
         """Keeps an older view from replacing a newer one."""
         self.refreshed = Listeners[[]]()
@@ -80,7 +80,7 @@ class People:
         online: Callable[[], frozenset[AuthorId]],
     ) -> None:
         """Join what needs this service itself; called once, by the daemon."""
-        self._publisher, self._changed, self._online = publisher, changed, online
+        self._publisher, self._changed, self.online = publisher, changed, online
 
     async def refresh(self) -> None:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
@@ -120,7 +120,7 @@ class People:
                 await self._env.store.write(lambda db: note_changes(db, changes(db)))
 
     async def people(self, *, counted: bool = True) -> PeopleShape:
-        view, online = self.view, self._online()
+        view, online = self.view, self.online()
 
         def work(db: sqlite3.Connection) -> PeopleShape:
             counts, seen = items_by_author(db) if counted else {}, _last_seen(db)
@@ -317,7 +317,7 @@ class People:
         return await self._env.store.read(lambda db: find_person(db, view, ref))
 
     async def _shown(self, author: AuthorId) -> Person:
-        view, online = self.view, self._online()
+        view, online = self.view, self.online()
         return await self._env.store.read(
             lambda db: _person(db, author, view, online, items_by_author(db).get(author, 0), _last_seen(db))
         )

@@ -148,7 +148,7 @@ def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
                 f"only an admin of {circle.name} can change who is in it",
-                f"ask {admins}" if admins else "it has none left",
+                f"ask {admins}" if admins else "it has none left, so any member can continue it",
             )
     elif circle.has_changes:
         raise DomainError(
@@ -165,12 +165,23 @@ def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:
     return circle
 
 
-def circles_called(known: Mapping[str, AnyCircle], view: PeopleView, typed: str) -> list[AnyCircle]:
-    """The circles that a name can mean; an own one before those of others."""
+def circles_called(
+    known: Mapping[str, AnyCircle], view: PeopleView, typed: str, *, members: bool = False
+) -> list[AnyCircle]:
+    """The circles that a name can mean; an own one before those of others.
+
+    `members`: the part before a slash may be a name in a circle.
+    """
     owner, _, name = typed.rpartition("/")
     found = [circle for circle in known.values() if circle.name.casefold() == name.casefold()]
     if owner:
-        return [one for one in found if _owner_name(view, one).casefold() == owner.casefold()]
+        return [one for one in found if _owner_name(view, one).casefold() == owner.casefold()] or [
+            one
+            for one in found
+            if members
+            and _person(view, owner) is None
+            and list(view.member_names.called(owner)) == [one.owner]
+        ]
     own = [circle for circle in found if circle.owner == view.me]
     return own or found
 

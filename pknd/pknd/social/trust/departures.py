@@ -58,13 +58,19 @@ def write_sealed(
 
 
 def write_departure(
-    db: sqlite3.Connection, env: Environment, circle: str, epoch: EpochKey, person: AuthorId
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: str,
+    epoch: EpochKey,
+    person: AuthorId,
+    *,
+    withheld: bool = True,
 ) -> list[Record]:
-    """List all that is held of a person in a circle as valid, withheld records too."""
+    """List all that is held of a person in a circle as valid, with or without the `withheld` records."""
     rows = db.execute(
         "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
-        " WHERE record.author = ? AND record.audience = ? AND outside.wire",
-        (person, circle),
+        " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
+        (person, circle, withheld),
     )
     floor = floor_of(db, person)
     fields = departure_fields(person, [cid for (cid,) in rows], floor=None if floor is None else floor.time)

@@ -11,7 +11,7 @@ from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.changes import Change, Lost
-from pkn_protocol.teams.log import MOST_CHANGES, ChangeLog
+from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
 from pknd.social.trust.named_circles import MOST_CIRCLES
@@ -19,7 +19,18 @@ from pknd.social.trust.team_upkeep import compared_at, is_behind, note_compared
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.social.teams import add_changes, add_secret, device_blocks, secret_of, team_of
+from pknd.storage.store.social.teams import (
+    add_changes,
+    add_secret,
+    device_blocks,
+    known_circle,
+    secret_of,
+    team_from,
+    team_of,
+)
+
+_MOST_ROOTS = 16
+"""Continuations of one circle that are kept without being followed."""
 
 
 @value_class
@@ -60,13 +71,18 @@ def take_pulled(
     A circle that is not `wanted` is kept only while all circles together are small.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
-    held = ChangeLog(pulled.circle) if before is None else before.log
-    changes = list(pulled.changes)
+    changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
+    # A peer with another root holds none of the ids that were named, and so begins with its first change.
+    root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
+    other = team_from(db, pulled.circle, root)
+    held = ChangeLog(pulled.circle, root) if other is None else other.log
     log = held.extended(changes) if peer.author == me else held.received(changes, peer.author, peer.device)
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
         return False, False
     new = log.changes[len(held.changes) :]
-    add_changes(db, {one: pulled.changes[one] for one in new}, now=now)
+    if root != followed and not _has_room_beside(db, log, followed):
+        return False, False
+    add_changes(db, {one: pulled.changes[one] for one in new}, root=root, now=now)
     for change in new:
         if isinstance(change.act, Lost) and log.all_seats(change.act.retraction.author):
             ingest(db, change.act.retraction, now=now)
@@ -74,7 +90,7 @@ def take_pulled(
         if cid in log and (peer.author == me or log.seats(peer.author)):
             add_secret(db, log, cid, secret, now=now)
     team = team_of(db, pulled.circle)
-    is_whole = pulled.member and all(one.id in log for one in changes)
+    is_whole = pulled.member and root == followed and all(one.id in log for one in changes)
     compared = team is not None and is_whole and _is_witness(db, env, team, peer)
     if compared:
         note_compared(db, pulled.circle, now)
@@ -91,6 +107,17 @@ def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: Peer
 
 def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) -> bool:
     return (peer.author, peer.device) in log.lost or removed_at(db, peer.author, peer.device) is not None
+
+
+def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
+    """Bound the changes that the user does not follow. Only the people of a known circle can continue it."""
+    known, founder = known_circle(db, log.circle), log.changes[0].author
+    changes, roots = db.execute(
+        "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",
+        (log.circle, followed, log.root),
+    ).fetchone()
+    is_known = known is None or founder in known.people | known.former
+    return is_known and bool(changes + len(log.changes) <= MOST_CHANGES and roots < _MOST_ROOTS)
 
 
 def _has_room(db: sqlite3.Connection, more: int) -> bool:

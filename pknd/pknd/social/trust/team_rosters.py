@@ -32,14 +32,15 @@ def outdated(db: sqlite3.Connection, people: Collection[AuthorId]) -> set[Author
 
 
 def has_rosters(circle: AnyCircle) -> bool:
-    return circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
+    is_continued = isinstance(circle, Team) and bool(circle.log.root)
+    return not is_continued and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
     """List the epochs that rosters have begun, and that no change names."""
     known = [one for one in rosters(db) if one.circle == team.id]
     circle = named_circles(known).get(team.id)
-    if circle is None:
+    if circle is None or team.log.root:
         return []
     begun = {one.tag for one in known if one.changes is None} - team.epochs.keys()
     begun -= {act.tag for _, act in team.log.acts(OldEpoch)}

@@ -60,7 +60,7 @@ class TeamWriter:
             raise DomainError(
                 ErrorCode.NOT_YOURS, f"you can no longer change {team.name}", "ask one of its admins"
             ) from None
-        add_changes(db, dict.fromkeys(log.changes[len(team.log.changes) :], device), now=now)
+        add_changes(db, dict.fromkeys(log.changes[len(team.log.changes) :], device), root=log.root, now=now)
 
     def take_over(self, circle: NamedCircle, links: Iterable[Link]) -> None:
         """Say in changes what the rosters of an own circle say."""

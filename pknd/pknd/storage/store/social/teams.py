@@ -13,9 +13,13 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.rosters import NamedCircle, named_circles
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
-from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import add_epoch, rosters
+
+_ROOT = "continued:"
+"""Settings with the root that the user follows in a circle."""
 
 
 class _Snapshot(NamedTuple):
@@ -28,18 +32,43 @@ class _Snapshot(NamedTuple):
 
 
 def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
-    """Read a circle that has changes. Only the rows that are new since an earlier call are decoded."""
+    """Read a circle that has changes, from those that the user follows."""
+    # Another device's choice may come before the changes.
+    root = get_setting(db, _ROOT + circle)
+    return (team_from(db, circle, root) if root else None) or team_from(db, circle, ORIGINAL)
+
+
+def choose_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
+    put_setting(db, _ROOT + circle, root)
+
+
+def chosen_roots(db: sqlite3.Connection) -> dict[str, bytes]:
+    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_ROOT + "*",))
+    return {key.removeprefix(_ROOT): root for key, root in rows if root}
+
+
+def continuations(db: sqlite3.Connection) -> list[Team]:
+    """Read the continuations of all circles, followed or not, in the order of arrival."""
+    rows = db.execute(
+        "SELECT circle, root FROM circle_change WHERE root <> x'' GROUP BY circle, root ORDER BY min(rowid)"
+    )
+    return [team for circle, root in rows.fetchall() if (team := team_from(db, circle, root)) is not None]
+
+
+def team_from(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
+    """Read the changes from one root. Only the rows that are new since an earlier call are decoded."""
     first = db.execute(
-        "SELECT stamp FROM circle_change WHERE circle = ? ORDER BY rowid LIMIT 1", (circle,)
+        "SELECT stamp FROM circle_change WHERE circle = ? AND root = ? ORDER BY rowid LIMIT 1", (circle, root)
     ).fetchone()
     if first is None:
         return None
     snapshots = _snapshots(first[0])
-    empty = _Snapshot(0, 0, 0, Team(ChangeLog(circle), {}))
+    empty = _Snapshot(0, 0, 0, Team(ChangeLog(circle, root), {}))
     base = next((one for one in tuple(snapshots) if _still_holds(db, one)), empty)
     rows = db.execute(
-        "SELECT rowid, stamp, id, block FROM circle_change WHERE circle = ? AND rowid > ? ORDER BY rowid",
-        (circle, base.rowid),
+        "SELECT rowid, stamp, id, block FROM circle_change"
+        " WHERE circle = ? AND root = ? AND rowid > ? ORDER BY rowid",
+        (circle, root, base.rowid),
     ).fetchall()
     # A repair copies rows unchecked. Members give a damaged change again.
     new = [
@@ -85,11 +114,12 @@ def circle_people(db: sqlite3.Connection) -> set[AuthorId]:
     return listed.union(*(team.people | team.former for team in teams(db).values()))
 
 
-def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, now: int) -> None:
+def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root: bytes, now: int) -> None:
     """Store valid changes, parents first, each with its `device` record."""
     db.executemany(
-        "INSERT OR REPLACE INTO circle_change (id, circle, block, device, received) VALUES (?, ?, ?, ?, ?)",
-        [(one.id, one.circle, one.block, device, now) for one, device in changes.items()],
+        "INSERT OR REPLACE INTO circle_change (id, circle, block, device, received, root)"
+        " VALUES (?, ?, ?, ?, ?, ?)",
+        [(one.id, one.circle, one.block, device, now, root) for one, device in changes.items()],
     )
 
 
@@ -139,8 +169,8 @@ def _snapshots(first_stamp: int) -> deque[_Snapshot]:
 def _still_holds(db: sqlite3.Connection, snapshot: _Snapshot) -> bool:
     row = db.execute(
         "SELECT count(*), (SELECT stamp FROM circle_change WHERE rowid = ?2) FROM circle_change"
-        " WHERE circle = ?1 AND rowid <= ?2",
-        (snapshot.team.id, snapshot.rowid),
+        " WHERE circle = ?1 AND root = ?3 AND rowid <= ?2",
+        (snapshot.team.id, snapshot.rowid, snapshot.team.log.root),
     ).fetchone()
     return tuple(row) == (snapshot.rows, snapshot.stamp)
 

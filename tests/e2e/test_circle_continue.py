@@ -1,0 +1,149 @@
+"""Members continue a circle whose admins have gone, or have emptied it."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pknd.base.errors import DomainError
+from pknd.storage.store.social.teams import continuations
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, join, key, meet, until_read, write
+from tests.support.sharing import keep_up, keys_at, until_titles
+from tests.support.titles import titles
+
+YES = CircleRequest(yes=True)
+Team = tuple[Inside, Inside, Inside, str, AsyncExitStack]
+
+
+async def admit(admin: Inside, *guests: Inside) -> None:
+    link = await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))
+    for one in guests:
+        assert (await one.daemon.network.joins.join(JoinRequest(link.invitation))).circle
+
+
+async def aero(person: Inside) -> Circle:
+    return await person.daemon.social.circles.circle("aero")
+
+
+async def until_offered(person: Inside) -> None:
+    await until("the continuation", lambda: bool(person.env.store.read_now(continuations)))
+
+
+async def until_people(number: int, *people: Inside) -> None:
+    def counted(one: Inside) -> int:
+        return sum(len(circle.people) for circle in one.daemon.social.people.view.circles.values())
+
+    await until(f"{number} members", lambda: all(counted(one) == number for one in people))
+
+
+@pytest.fixture
+async def team(tmp_path: Path) -> AsyncIterator[Team]:
+    """Anna's circle with Bruno and Chiara, her page in it, and the means to stop her daemon."""
+    anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    async with AsyncExitStack() as annas, bruno.running(), chiara.running():
+        a = await annas.enter_async_context(anna.running())
+        await a.social.circles.new("aero", CircleRequest())
+        page = await a.library.items.publish(
+            PublishRequest(text="# Handbook", audience="aero", kind=Kind.PAGE)
+        )
+        await admit(anna, bruno, chiara)
+        await until_people(3, bruno, chiara)
+        await meet(bruno, chiara)
+        for one in (bruno, chiara):
+            await until_read(one, "Handbook")
+        yield anna, bruno, chiara, page.item, annas
+
+
+async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
+    team: Team, tmp_path: Path
+) -> None:
+    anna, bruno, chiara, page, annas = team
+    with pytest.raises(DomainError, match="admin who is online"):
+        await bruno.daemon.social.circles.continue_("aero", CircleRequest())
+    await annas.aclose()
+    await until("Anna to be gone", lambda: len(bruno.daemon.network.channel.links) == 1)
+    continued = await bruno.daemon.social.circles.continue_("aero", CircleRequest())
+    assert (continued.admin, [one.name for one in continued.members]) == (True, ["Chiara"])
+    await write(bruno, "Plans", "aero")
+    await write(chiara, "Meanwhile", "aero")
+    await until_read(bruno, "Meanwhile")
+    assert [one.code for one in await chiara.daemon.network.mirror.alerts()] == ["circle-continued"]
+    assert (await aero(chiara)).owner.name == "Anna"
+    with pytest.raises(DomainError, match="Bruno already continued"):
+        await chiara.daemon.social.circles.continue_("aero", CircleRequest())
+    assert (await chiara.daemon.social.circles.join("aero")).owner.name == "Bruno"
+    await until_read(chiara, "Plans")
+    assert not await chiara.daemon.network.mirror.alerts()
+
+    nadia, laptop = Inside("Nadia", tmp_path), another_machine(chiara)
+    await join(laptop, chiara)
+    async with nadia.running() as n, laptop.running(), anna.running():
+        await meet(anna, chiara)
+        await admit(bruno, nadia)
+        await until_read(nadia, "Handbook", "Plans", "Meanwhile")
+        await n.library.items.edit(page, EditRequest(text="# Manual"))
+        await until_titles({"Manual", "Plans", "Meanwhile"}, bruno, chiara, nadia, laptop)
+        assert not titles(anna) & {"Manual", "Plans"}
+        assert keys_at(nadia) - keys_at(anna)
+        await bruno.daemon.social.circles.add("aero", CircleRequest((key(anna),), past=True))
+        await meet(anna, bruno)
+        await until_offered(anna)
+        await anna.daemon.social.circles.join("Bruno/aero")
+        await until_read(anna, "Manual", "Plans")
+        await keep_up(nadia, 365)
+        assert (await n.library.items.show(page, fetch=False, timeout_s=1)).versions == 2
+
+
+async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team: Team) -> None:
+    anna, bruno, chiara, _, _ = team
+    await anna.daemon.social.circles.admin("aero", CircleRequest(("Bruno",)))
+    await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna", "Chiara"), yes=True))
+    await until_people(0, anna, chiara)
+    await anna.daemon.social.circles.continue_("aero", CircleRequest())
+    await admit(anna, chiara)
+    await write(chiara, "Again", "aero")
+    await until_titles({"Handbook", "Again"}, anna, chiara)
+    assert titles(bruno) == {"Handbook"}
+
+
+async def test_a_removed_member_lures_nobody_out_of_a_sound_circle(team: Team) -> None:
+    anna, bruno, chiara, _, _ = team
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    await until_people(0, bruno)
+    await until_people(2, chiara)
+    await bruno.daemon.social.circles.continue_("aero", YES)
+    await until_offered(chiara)
+    await admit(bruno, chiara)
+    shown = await chiara.daemon.social.circles.join("aero")
+    assert (shown.owner.name, shown.continuations) == ("Anna", ())
+
+
+async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
+    team: Team, tmp_path: Path
+) -> None:
+    anna, bruno, _, _, _ = team
+    dario = Inside("Dario", tmp_path)
+    async with dario.running() as d:
+        await d.social.people.trust(key(anna), petname="Anna")
+        await meet(dario, anna)
+        await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),)))
+        await until_people(4, bruno, dario)
+        await bruno.daemon.social.circles.continue_("aero", YES)
+        await until_offered(dario)
+        await d.social.circles.leave((await aero(dario)).continuations[0].name)
+        assert ((await aero(dario)).joined, (await aero(dario)).continuations) == (True, ())
+        await d.social.circles.join("Bruno/aero")
+        await write(bruno, "Plans", "aero")
+        await until_titles({"Plans"}, dario)
+        assert (await d.social.circles.join("Anna/aero")).owner.name == "Anna"
+        await write(dario, "Back", "aero")
+        await until_titles({"Handbook", "Back"}, anna)
+        assert "Handbook" not in titles(dario)
