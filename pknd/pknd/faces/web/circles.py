@@ -2,26 +2,33 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from functools import partial
 from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.circles import Circle, CircleRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Near, field, go_to
+from pknd.faces.web.face import FACE, Face, Near, field, go_to
 
 _ITEMS = 50
+_ACTS = "new|add|remove|admin|unlink|accept|delete|leave|join|continue|default"
+_Said = dict[str, list[str]]
+"""The consequences of the last act in each circle, until its page has shown them."""
 
 
 def routes() -> list[web.RouteDef]:
+    said: _Said = {}
     # Names stand in the query: a browser would take a circle ".." out of a path.
     return [
         web.get("/circles", _all),
-        web.get("/circle", _one),
-        web.post("/circles/{act:new|add|remove|accept|delete|leave|join|default}", _act),
+        web.get("/circle", partial(_one, said)),
+        web.post(f"/circles/{{act:{_ACTS}}}", partial(_act, said)),
     ]
 
 
@@ -31,12 +38,13 @@ async def _all(request: web.Request) -> web.StreamResponse:
     return face.page(request, "circles.html", circles=found.circles, near=near, others=_candidates(near))
 
 
-async def _one(request: web.Request) -> web.StreamResponse:
+async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, circle = await face.near(), await face.services.circles.circle(request.query.get("name", ""))
     wanted = ListFilter(audience=circle.name, limit=_ITEMS, cursor=request.query.get("after"))
     found = await face.services.items.listed(wanted) if circle.joined else None
-    members = {one.id for one in circle.members}
+    people = circle.members if circle.owner_left else (circle.owner, *circle.members)
+    members = {one.id for one in people}
     others = [one for one in _candidates(near) if one.id not in members]
     links = [
         one
@@ -47,6 +55,9 @@ async def _one(request: web.Request) -> web.StreamResponse:
     return face.page(
         request,
         "circle.html",
+        people=sorted(people, key=lambda one: not one.admin),
+        namesakes=Counter(one.name for one in (*people, *circle.leavers, *circle.voided)),
+        said=said.pop(circle.name, ()),
         links=links,
         is_default=is_default,
         circle=circle,
@@ -56,23 +67,51 @@ async def _one(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _act(request: web.Request) -> web.StreamResponse:
+async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
-    circles, name, act = face.services.circles, field(fields, "name"), request.match_info["act"]
+    name, act = field(fields, "name"), request.match_info["act"]
     people = tuple(one for one in fields.getall("person", ()) if isinstance(one, str))
-    with_people = {"new": circles.new, "add": circles.add, "remove": circles.remove, "accept": circles.accept}
-    if act in with_people:
-        wanted = CircleRequest(people, field(fields, "past") == "yes", field(fields, "called") or None)
-        circle = await with_people[act](name, wanted)
-    elif act == "default":
-        circle = await circles.circle(name)
-        await face.services.config.set("default_audience", circle.name)
-    else:
-        circle = await {"delete": circles.delete, "leave": circles.leave, "join": circles.join}[act](name)
+    wanted = CircleRequest(
+        people,
+        field(fields, "past") == "yes",
+        field(fields, "called") or None,
+        field(fields, "sure") == "yes",
+    )
+    try:
+        circle = await _carry_out(face, act, name, wanted)
+    except DomainError as error:
+        if error.code != ErrorCode.UNCONFIRMED:
+            raise
+        return face.page(
+            request, "circle_confirm.html", message=error.message, act=act, name=name, fields=fields.items()
+        )
     if act == "join" and not circle.joined:
         raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
-    return go_to("/circles" if act == "delete" else "/circle?" + urlencode({"name": circle.name}))
+    if act == "delete" or not circle.joined:
+        return go_to("/circles")
+    # The form has a field in place of the flag.
+    said[circle.name] = [one.partition("; --past")[0] for one in circle.warnings]
+    return go_to("/circle?" + urlencode({"name": circle.name}))
+
+
+async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> Circle:
+    circles = face.services.circles
+    if act == "default":
+        circle = await circles.circle(name)
+        await face.services.config.set("default_audience", circle.name)
+        return circle
+    plain = {"delete": circles.delete, "join": circles.join, "unlink": circles.unlink}
+    with_request: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
+        "new": circles.new,
+        "add": circles.add,
+        "remove": circles.remove,
+        "admin": circles.admin,
+        "accept": circles.accept,
+        "leave": circles.leave,
+        "continue": circles.continue_,
+    }
+    return await (plain[act](name) if act in plain else with_request[act](name, wanted))
 
 
 def _candidates(near: Near) -> list[Person]:

@@ -103,7 +103,7 @@ class Near:
 
     def others_in(self, circle: Circle) -> str:
         """Name the people who are in a circle with the user."""
-        people = (circle.owner, *circle.members)
+        people = circle.members if circle.owner_left else (circle.owner, *circle.members)
         return few([self.member(one) for one in people if self.me is None or one.id != self.me.id])
 
     def commenter(self, comment: Comment) -> Speaker:

@@ -64,7 +64,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         await b.network.joins.join(JoinRequest(page))
         assert "joined the circle <bdi>aero" in (await browser.get("/"))[1]
         _, page = await browser.send("/circles/add", name="aero", person="Bruno", called="Bruno B")
-        assert "Bruno B <small>reads everything" in page
+        assert "Bruno B</a>" in page
         assert "no longer works" in (await browser.send("/circles/remove", name="aero", person="Bruno B"))[1]
 
         await b.social.circles.new("sales", CircleRequest())

@@ -184,3 +184,14 @@ if (followed) {
   document.addEventListener("visibilitychange", listen);
   listen();
 }
+
+for (const code of navigator.clipboard ? document.querySelectorAll("[data-copy]") : []) {
+  const button = Object.assign(document.createElement("button"), { className: "main after", textContent: "Copy" });
+  button.addEventListener("click", () =>
+    navigator.clipboard.writeText(code.textContent).then(
+      () => (button.textContent = "Copied"),
+      () => getSelection().selectAllChildren(code),
+    ),
+  );
+  code.parentElement.after(button);
+}
