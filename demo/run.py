@@ -1,4 +1,4 @@
-"""The demo: three invented people on this machine find each other, trust, ask, answer and write together.
+"""The demo: three invented people on this machine find each other, trust, write together and form a team.
 
     python demo/run.py [FOLDER]
 
@@ -29,6 +29,7 @@ A sailplane sinks 60 centimetres a second, and lives on air that rises faster.
 - **Thermals** rise over dark fields in the afternoon.
 - **Slopes** turn the wind upwards.
 """
+HANDBOOK = "# Your first day\n\nThe key of the hangar hangs behind the windsock.\n"
 BRUNOS_LINE = "- **Buzzards** use both, and show where the air rises.\n"
 _BOLD, _DIM, _END = ("\x1b[1m", "\x1b[2m", "\x1b[0m") if sys.stdout.isatty() else ("", "", "")
 
@@ -150,6 +151,7 @@ def tour(people: Sequence[Person], extra: Path | None) -> None:
     print("    Its words are in files of Bruno's and Ada's homes, and in none of Chiara's.\n")
     converse(ada, chiara)
     write_together(ada, bruno)
+    form_team(ada, bruno, chiara)
     title("What is stored where")
     for person in people:
         status = person.asked("status")
@@ -187,6 +189,27 @@ def write_together(ada: Person, bruno: Person) -> str:
     wait_for("Bruno's version, rating and cutting to arrive", all_arrived)
     ada.pkn("show", page)
     return page
+
+
+def form_team(ada: Person, bruno: Person, chiara: Person) -> None:
+    title("Ada founds a team, and Bruno joins with its link")
+    ada.pkn("circle", "new", "aero")
+    page = str(ada.asked("publish", "-", "--kind", "page", "--to", "aero", text=HANDBOOK)["item"])
+    bruno.pkn("join", team_link(ada))
+    wait_for("the handbook to arrive", lambda: holds(bruno, page))
+    wait_for("its text to arrive", lambda: bool(bruno.asked("show", page)["text"]))
+    title("Ada hands over and leaves; Chiara joins later, and finds what Ada wrote")
+    ada.pkn("circle", "admin", "aero", "Bruno")
+    ada.pkn("circle", "leave", "aero", "--yes")
+    wait_for("Bruno to take over", lambda: bool(bruno.asked("circle", "show", "aero")["owner_left"]))
+    chiara.pkn("join", team_link(bruno))
+    wait_for("the handbook to arrive", lambda: holds(chiara, page))
+    chiara.pkn("query", "hangar key", "--circle", "aero")
+    chiara.pkn("circle", "show", "aero")
+
+
+def team_link(admin: Person) -> str:
+    return next(word for word in admin.pkn("invite", "--circle", "aero").split() if word.startswith("PKN"))
 
 
 def holds(person: Person, item: str) -> bool:
@@ -238,6 +261,8 @@ def authors(person: Person, query: str) -> set[object]:
 
 def _quoted(word: str) -> str:
     shown = word.removeprefix("bafyrei")[:10] if word.startswith("bafyrei") else word
+    if word.startswith("PKN"):
+        shown = word[:12] + "…"
     if "/gardens/" in word:
         shown = "gardens/" + word.rpartition("/")[2]
     return f"'{shown}'" if " " in shown else shown
