@@ -66,7 +66,7 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     team: Team, tmp_path: Path
 ) -> None:
     anna, bruno, chiara, page, annas = team
-    with pytest.raises(DomainError, match="admin who is online"):
+    with pytest.raises(DomainError, match="admin of aero is online"):
         await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     await annas.aclose()
     await until("Anna to be gone", lambda: len(bruno.daemon.network.channel.links) == 1)

@@ -96,7 +96,7 @@ class Continuing:
         if others := {one.owner for one in offers(db, view.me, view.blocked) if one.id == old.id}:
             yield f"{self._names(others)} already continued {old.name}, and you could join that"
         if view.me in old.people and old.admins & online:
-            yield f"{old.name} has an admin who is online, so you would split it"
+            yield f"an admin of {old.name} is online, so you would split it"
         if view.me in old.people and not old.has_past(view.me):
             yield "you cannot read its earliest items, so newcomers would not get them"
         if self.env.store.pause.is_on:
