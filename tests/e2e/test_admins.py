@@ -5,90 +5,32 @@ from __future__ import annotations
 import random
 import shutil
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
-from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
+from pkn_protocol.control.invitations import JoinState
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
-from pknd.social.people.circles import NamedCircles
-from pknd.storage.store.social.circles import epochs
 from tests.support import machines
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import until
 from tests.support.links import on_disk
 from tests.support.machines import another_machine, befriend, key, meet, until_read, write
+from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
 from tests.support.titles import titles
 
 YEAR_MS = 365 * 24 * 3_600_000
 STRANGERS = [did_key(AuthorId(Ed25519Key.from_seed(number.to_bytes(32)).public)) for number in range(500)]
 
 
-class Office:
-    """Anna has made aero and a link. Bruno and Chiara have joined, and Bruno is an admin."""
-
-    def __init__(self, folder: Path) -> None:
-        self.people = [Inside(name, folder) for name in ("Anna", "Bruno", "Chiara", "Dario")]
-        self.running: dict[Inside, AsyncExitStack] = {}
-        self.link = ""
-
-    async def start(self, *some: Inside) -> None:
-        for one in some:
-            self.running[one] = AsyncExitStack()
-            await self.running[one].enter_async_context(one.running())
-
-    async def stop(self, *some: Inside) -> None:
-        for one in some:
-            await self.running.pop(one).aclose()
-
-
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
-    office = Office(tmp_path)
-    anna, bruno, chiara, _ = office.people
-    try:
-        await office.start(*office.people)
-        await circles(anna).new("aero", CircleRequest())
-        await write(anna, "Handbook", "aero")
-        office.link = await invite(anna)
-        for one in (bruno, chiara):
-            await join(one, office.link)
-        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
-        await meet(chiara, bruno)
-        yield office
-    finally:
-        await office.stop(*office.running)
-
-
-def circles(person: Inside) -> NamedCircles:
-    return person.daemon.social.circles
-
-
-async def invite(admin: Inside) -> str:
-    return (await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
-
-
-async def join(guest: Inside, link: str) -> JoinState:
-    return (await guest.daemon.network.joins.join(JoinRequest(link))).state
-
-
-async def until_members(at: Inside, *expected: Inside) -> None:
-    async def members() -> set[AuthorId]:
-        return {person for one in at.daemon.social.people.view.circles.values() for person in one.people}
-
-    await until_so(f"the members at {at.name}", members, {one.env.keys.author for one in expected})
-
-
-def can_open(reader: Inside, writer: Inside) -> bool:
-    """Tell whether a reader has the key of a writer's last note."""
-    last = "SELECT scope FROM record WHERE kind = 'note' ORDER BY rowid DESC"
-    [tag] = writer.env.store.read_now(lambda db: db.execute(last).fetchone())
-    return tag in {one.key.tag for one in reader.env.store.read_now(epochs)}
+    async with open_office(tmp_path) as opened:
+        yield opened
 
 
 async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_gone(

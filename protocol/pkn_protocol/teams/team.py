@@ -71,6 +71,11 @@ class Team:
         )
 
     @cached_property
+    def never_seated(self) -> frozenset[AuthorId]:
+        """The people all of whose seats are void."""
+        return self.former - {act.person for change, act in self._mentions if not self.log.is_void(change)}
+
+    @cached_property
     def names(self) -> Mapping[AuthorId, str]:
         """The names in the circle, those of former members too."""
         return {act.person: act.name for _, act in self._mentions if act.name}

@@ -497,7 +497,9 @@ class Sync:
 
     def _circles(self) -> Circles:
         view = self._people.view
-        named = {tag: circle for circle in view.circles.values() for tag in circle.epochs}
+        # A removed founder may name the epochs of a team in another roster.
+        circles = sorted(view.circles.values(), key=lambda one: one.id in view.teams)
+        named = {tag: circle for circle in circles for tag in circle.epochs}
         found = {}
         for tag, epoch in self._epochs.items():
             if (circle := named.get(tag)) is not None:

@@ -167,7 +167,8 @@ class TeamActs:
         return any(one.author == did_key(view.me) for one in work.single)
 
     def _link_ends(self, db: sqlite3.Connection, team: Team) -> list[Act]:
-        return [Link(key, 0) for key in team.open_links(self._env.now())]
+        # Expired ones too: the clock of this machine may be ahead.
+        return [Link(key, 0) for key in team.open_links(0)]
 
     async def _change(
         self, circle: AnyCircle, acts: Callable[[sqlite3.Connection, Team], Iterable[Act]], *, yes: bool

@@ -91,7 +91,7 @@ def departures_due(
     for circle in view.circles:
         due |= {(one, circle): None for one in view.members(circle) if (one, circle) in applied}
         for person in view.former_members(circle):
-            if applied.get((person, circle)) != digest_of(said[person, circle]):
+            if applied.get((person, circle)) != _digest(view, circle, person, said[person, circle]):
                 due[person, circle] = said[person, circle]
     return due
 
@@ -104,5 +104,21 @@ def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
             apply_return(db, circle, person)
         else:
             parts = [part for one in records if (part := departure_part(one)) is not None]
-            again |= apply_departure(db, circle, person, parts, digest_of(records))
+            again |= apply_departure(
+                db,
+                circle,
+                person,
+                parts,
+                _digest(view, circle, person, records),
+                complete=_is_unseated(view, circle, person),
+            )
     return again
+
+
+def _is_unseated(view: PeopleView, circle: str, person: AuthorId) -> bool:
+    """No remover knew of such a person, so no departure will come."""
+    return circle in view.teams and person in view.teams[circle].never_seated
+
+
+def _digest(view: PeopleView, circle: str, person: AuthorId, records: list[Record]) -> bytes:
+    return digest_of(records) + (b"void" if _is_unseated(view, circle, person) else b"")

@@ -20,6 +20,7 @@ from pkn_protocol.records.rosters import (
     ROSTER_FIELD,
     NamedCircle,
     member_name,
+    name_in,
     named_circle,
     named_circles,
     open_roster,
@@ -223,6 +224,7 @@ def take_rosters(
         and (record.body.tag not in held or held[record.body.tag].author == record.author)
         and not is_void(db, record)
         and (roster := open_roster(record, keys[record.body.tag])) is not None
+        and (roster.tag not in held or name_in(held[roster.tag].circle) in (None, roster.name))
     ]
     known = named_circles(rosters(db))
     circles = named_circles([*rosters(db), *(roster for _, roster in found)])

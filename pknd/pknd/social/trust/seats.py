@@ -31,7 +31,7 @@ from pknd.storage.store.social.teams import (
 )
 
 MOST_RETURNS = 5
-"""Times that a person comes back to a circle by themselves. Each departure costs all members an epoch."""
+"""Times that a person comes back to a roster by themselves. Each departure costs all members an epoch."""
 
 Decision = tuple[JoinState, list[Record] | None]
 """The answer, and the records that were written for it; None if nothing has changed."""
@@ -66,7 +66,9 @@ def link_of(saved: SavedInvitation) -> Link:
 def end_link(db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
     """End a link for the other admins too."""
     team = team_of(db, saved.circle or "")
-    if team is not None and (key := link_of(saved).key) in team.open_links(env.now()):
+    if team is not None and (key := link_of(saved).key) in team.open_links(
+        0 if env.keys.author in team.admins else env.now()
+    ):
         TeamWriter(db, env, team.id).write(Link(key, 0))
 
 
@@ -157,12 +159,11 @@ def is_leaving(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
 
 def _readmit(db: sqlite3.Connection, env: Environment, circle: AnyCircle, person: AuthorId) -> Decision:
     if isinstance(circle, Team):
-        stays, add = len(circle.log.removals(person)), Add(person, past=circle.leavers[person])
-    else:
-        stays = len(
-            {one.membership.joined.get(person) for one in rosters(db) if one.circle == circle.id} - {None}
-        )
-        add = Add(person, past=circle.leavers[person] <= circle.last.start, first=circle.leavers[person])
+        return _add(db, env, circle, Add(person, past=circle.leavers[person]))
+    stays = len(
+        {one.membership.joined.get(person) for one in rosters(db) if one.circle == circle.id} - {None}
+    )
+    add = Add(person, past=circle.leavers[person] <= circle.last.start, first=circle.leavers[person])
     return (JoinState.UNKNOWN, None) if stays > MOST_RETURNS else _add(db, env, circle, add)
 
 

@@ -22,6 +22,7 @@ from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.social.teams import (
     add_changes,
     add_secret,
+    arrivals_of,
     device_blocks,
     known_circle,
     secret_of,
@@ -101,7 +102,13 @@ def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: Peer
     """A guest whom this machine admitted while it was behind knows no more than it does."""
     seats = [seat for seat, _ in team.log.seats(peer.author)]
     if is_behind(db, env, team):
-        seats = [one for one in seats if one.by != env.keys.device or one.time <= compared_at(db, team.id)]
+        # An own change that came back after a restore has arrived later than it was made.
+        since, arrivals = compared_at(db, team.id), arrivals_of(db, team.id)
+        seats = [
+            one
+            for one in seats
+            if one.by != env.keys.device or not since < one.time == arrivals[one.id] <= env.now()
+        ]
     return bool(seats) and peer.author != env.keys.author
 
 

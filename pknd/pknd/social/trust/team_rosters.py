@@ -9,7 +9,7 @@ from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MOST_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
-from pkn_protocol.teams.changes import OldEpoch
+from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.trust.circles import sign_grants
 from pknd.social.trust.named_circles import farewell_roster, next_number
@@ -38,14 +38,30 @@ def has_rosters(circle: AnyCircle) -> bool:
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
     """List the epochs that rosters have begun, and that no change names."""
-    known = [one for one in rosters(db) if one.circle == team.id]
-    circle = named_circles(known).get(team.id)
-    if circle is None or team.log.root:
+    circle = _before_changes(db, team)
+    if circle is None:
         return []
-    begun = {one.tag for one in known if one.changes is None} - team.epochs.keys()
-    begun -= {act.tag for _, act in team.log.acts(OldEpoch)}
+    begun = circle.epochs.keys() - team.epochs.keys() - {act.tag for _, act in team.log.acts(OldEpoch)}
     found = sorted((circle.epochs[tag], tag) for tag in begun)
     return [OldEpoch(tag, number) for number, tag in found if number >= circle.last.start]
+
+
+def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
+    """Say in changes what rosters say that the writer of a first change did not have."""
+    circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
+    if circle is None:
+        return []
+    # A removal shows as an unlisted epoch, or as a `former` after a second first change.
+    out = {act.person for one, act in log.acts(Former) if not (act.quit or log.is_void(one.id))}
+    out |= circle.former - circle.leavers.keys() if epochs else set()
+    return [
+        *(Remove(one) for one in sorted(out) if any(add.first is not None for _, add in log.seats(one))),
+        *epochs,
+        *(
+            Add(one, circle.names.get(one, ""), past=circle.has_past(one), first=circle.last.members[one])
+            for one in sorted(circle.members - team.people - team.former)
+        ),
+    ]
 
 
 def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
@@ -105,6 +121,15 @@ def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> l
             db, env, epoch.key, readers, earlier=[], extra={ROSTER_FIELD: roster}, not_before=after
         )
     return grants
+
+
+def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
+    """Read the rosters that know of no changes, unless they are those of a deleted circle of this name."""
+    circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
+        team.id
+    )
+    start = min((act.number for _, act in team.log.acts(OldEpoch)), default=0)
+    return None if team.log.root or next_number(circle) <= start else circle
 
 
 def _rostered(db: sqlite3.Connection, team: Team) -> NamedCircle | None:

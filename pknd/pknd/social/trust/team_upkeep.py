@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import Act, Lost, Remove
 from pkn_protocol.teams.team import Team
 from pknd.social.trust.team_keys import circle_key, losses
-from pknd.social.trust.team_rosters import rosters_due, unlisted_epochs
+from pknd.social.trust.team_rosters import missed_in_rosters, rosters_due
 from pknd.social.trust.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
@@ -35,7 +35,12 @@ def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
     """Tell whether a time is near, and after the last return to an earlier state. All are in ms."""
     rollback = last_rollback(db)
-    return abs(now - time) <= within and (rollback is None or time >= rollback.time)
+    return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
+
+
+def _is_after(time: int, event: int, now: int) -> bool:
+    """An event far in the future was noted by a wrong clock. Nothing waits until then."""
+    return time >= event or event > now + ABSENCE_MS
 
 
 def is_behind(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
@@ -65,10 +70,12 @@ def intruders(
 ) -> set[AuthorId]:
     """Find the people whom a device brought in after its loss. `now` is the time of its removal."""
     arrivals = arrivals_of(db, team.id)
+    # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
+    last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
     late = [
         one.id
         for one in team.log.changes
-        if one.by == device and (one.time > (time or now) or (received or now) < arrivals[one.id] <= now)
+        if one.by == device and (one.time > (time or now) or (received or now) < arrivals[one.id] <= last)
     ]
     return team.brought_in_by(late)
 
@@ -78,25 +85,29 @@ def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     if team is None or me not in team.admins or not may_act(db, env, team):
         return False
     # Plain members make a key only when they write: all of them would do it at once.
-    return circle_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team))
+    return circle_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
 
 
 def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
     """Write what is due in a circle, and return the records."""
     writer = TeamWriter(db, env, circle)
-    return writer.finish(*_due(db, env.keys.author, writer.team)) if upkeep_due(db, env, circle) else []
+    return (
+        writer.finish(*_due(db, env.keys.author, writer.team, env.now()))
+        if upkeep_due(db, env, circle)
+        else []
+    )
 
 
-def _due(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[Act]:
-    # Another device of the founder may have begun an epoch before it heard of the changes.
-    acts: list[Act] = [*unlisted_epochs(db, team)] if team.owner == me else []
+def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
+    # Another device of the founder may have written rosters before it heard of the changes.
+    acts = missed_in_rosters(db, team) if team.owner == me else []
     final = {act.device for _, act in team.log.acts(Lost) if act.final}
     for loss in losses(db, team):
         person, device = loss.device
         if person == me and loss.device not in final and (noted := get_setting(db, f"lost:{device.hex()}")):
             time, received, removed = json.loads(noted)
             # A final loss voids all that it does not know.
-            if compared_at(db, team.id) >= removed:
+            if _is_after(compared_at(db, team.id), removed, now):
                 acts.append(Lost(loss.retraction, final=True))
                 acts += map(Remove, sorted(intruders(db, team, device, time, received, removed) - {me}))
     return acts

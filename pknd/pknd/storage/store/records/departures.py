@@ -22,11 +22,20 @@ def digest_of(records: Iterable[Record]) -> bytes:
 
 
 def apply_departure(
-    db: sqlite3.Connection, circle: str, person: AuthorId, parts: Collection[DeparturePart], digest: bytes
+    db: sqlite3.Connection,
+    circle: str,
+    person: AuthorId,
+    parts: Collection[DeparturePart],
+    digest: bytes,
+    *,
+    complete: bool = False,
 ) -> bool:
-    """Note a former member with all lists about them. Return whether refused records may come again."""
+    """Note a former member with all lists about them. Return whether refused records may come again.
+
+    `complete`: no further list is expected.
+    """
     _forget(db, circle, person)
-    since = listed_from(parts)
+    since = 0 if complete else listed_from(parts)
     db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, since))
     db.executemany(
         "INSERT OR IGNORE INTO listed_record VALUES (?, ?, ?)",

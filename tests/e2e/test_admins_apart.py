@@ -1,0 +1,158 @@
+"""Circles with several admins, on machines that are behind, removed, or have a wrong clock."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.device_removal import RemoveDeviceRequest
+from pkn_protocol.control.invitations import JoinState
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
+from pknd.base.errors import DomainError
+from pknd.social.trust.circles import sign_grants
+from pknd.social.trust.named_circles import take_rosters
+from pknd.storage.store.social.circles import epochs
+from tests.support import machines
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, key, meet, until_read, write
+from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
+from tests.support.titles import titles
+
+DAY_MS = 24 * 3_600_000
+
+
+@pytest.fixture
+async def office(tmp_path: Path) -> AsyncIterator[Office]:
+    async with open_office(tmp_path) as opened:
+        yield opened
+
+
+async def compare(one: Inside, other: Inside) -> None:
+    await meet(one, other)
+    await until("the changes", lambda: bool(one.daemon.social.people.view.teams))
+    await one.daemon.network.changes.compare(*one.daemon.social.people.view.teams)
+
+
+async def laptop_of(office: Office, owner: Inside) -> Inside:
+    laptop = another_machine(owner)
+    await machines.join(laptop, owner)
+    await office.start(laptop)
+    await meet(laptop, owner)
+    await until_read(laptop, "Handbook")
+    return laptop
+
+
+async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path: Path) -> None:
+    async with open_office(tmp_path, admin=False) as office:
+        anna, bruno, chiara, dario = office.people
+        laptop = await laptop_of(office, anna)
+        await until_members(laptop, anna, bruno, chiara)
+        await office.stop(laptop)
+        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await office.stop(*office.people)
+        await office.start(laptop)
+        await circles(laptop).remove("aero", CircleRequest(("Chiara",)))
+        await circles(laptop).add("aero", CircleRequest((key(dario),)))
+        await write(laptop, "Without her", "aero")
+        await office.start(bruno, chiara)
+        await meet(chiara, bruno)
+        await meet(laptop, bruno)
+        await until_read(bruno, "Without her")
+        await until_members(bruno, anna, bruno, dario)
+        await until_members(chiara)
+        assert not can_open(chiara, laptop)
+
+
+@pytest.mark.parametrize("days_ahead", [0, 365])
+async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, days_ahead: int) -> None:
+    async with open_office(tmp_path, admin=False) as office:
+        anna, bruno, chiara, dario = office.people
+        await office.stop(anna)
+        shutil.copytree(anna.folder, tmp_path / "copy")
+        await office.start(anna)
+        await meet(anna, bruno)
+        await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await office.stop(anna, bruno, chiara)
+        anna.folder = tmp_path / "copy"
+        await office.start(anna)
+        await anna.env.store.pause.own_record_returned(anna.now(), now=anna.now() + days_ahead * DAY_MS)
+        await office.start(bruno)
+        await compare(anna, bruno)
+        await write(bruno, "Meanwhile", "aero")
+        await until_read(anna, "Meanwhile")
+        await anna.env.store.pause.end()
+        await compare(anna, bruno)
+        await office.stop(bruno)
+        await meet(dario, anna)
+        assert await join(dario, office.link) is JoinState.JOINED
+
+
+async def test_a_removed_admin_writes_nothing_through_a_guest(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    await office.stop(anna, chiara)
+    await circles(bruno).remove("aero", CircleRequest(("Anna",), yes=True))
+    await office.stop(bruno)
+    await office.start(anna, chiara)
+    await meet(chiara, anna)
+    await join(dario, await invite(anna))
+    await write(dario, "Smuggled", "aero")
+    await until_read(chiara, "Smuggled")
+    await office.start(bruno)
+    await compare(bruno, chiara)
+    await until("the note to be withheld", lambda: "Smuggled" not in titles(chiara))
+    await circles(bruno).add("aero", CircleRequest(("Dario",)))
+    await until_read(bruno, "Smuggled")
+
+
+async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    await until_read(bruno, "Handbook")
+    await circles(bruno).remove("aero", CircleRequest(("Anna",)))
+    readers = {bruno.env.keys.author: 0}
+    old = anna.env.store.read_now(epochs)
+
+    def rosters(db: sqlite3.Connection) -> list[Record]:
+        written = []
+        for epoch in (one.key for one in old if "aero" in one.circle):
+            roster = seal_roster(
+                "other", 0, readers, owner=anna.env.keys.author, epoch=epoch, nonce=bytes(24)
+            )
+            written += sign_grants(db, anna.env, epoch, readers, earlier=[], extra={ROSTER_FIELD: roster})
+        return written
+
+    given = [(one, ()) for one in await anna.env.store.write(rosters)]
+    await office.stop(anna, chiara)
+    await bruno.env.store.write(lambda db: take_rosters(db, bruno.env, given))
+    await join(dario, await invite(bruno))
+    await until_read(dario, "Handbook")
+
+
+async def test_a_thief_gains_nothing_by_a_clock_that_is_behind(office: Office) -> None:
+    anna, bruno, chiara, dario = office.people
+    laptop = await laptop_of(office, anna)
+    await office.stop(anna)
+    stolen, laptop.offset = anna.now(), -60_000
+    await meet(laptop, bruno)
+    await circles(laptop).add("aero", CircleRequest((key(dario),)))
+    await until_members(bruno, *office.people)
+    await office.stop(laptop, bruno, chiara, dario)
+    await office.start(anna)
+    request = RemoveDeviceRequest(since=stolen, force=True)
+    await anna.daemon.network.device_removal.remove_device(laptop.env.keys.device.hex(), request)
+    await office.start(bruno)
+    await meet(anna, bruno)
+    await until_members(bruno, anna, bruno, chiara)
+
+
+async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> None:
+    _, bruno, _, dario = office.people
+    bruno.offset = 365 * DAY_MS
+    await circles(bruno).unlink("aero")
+    with pytest.raises(DomainError, match="has removed"):
+        await join(dario, office.link)
