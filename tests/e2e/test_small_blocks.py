@@ -29,7 +29,7 @@ async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
 
     async def answer(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Get):
-            yield m.Blocks(tuple(friend.party.blocks[cid] for cid in message.cids))
+            yield m.Blocks(tuple(filter(None, map(friend.party.blocks.get, message.cids))))
 
     friend.party.answer = answer
     async with ann.running() as daemon:
@@ -54,6 +54,16 @@ async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(tm
         await until("the false sketch to be found", lambda: bool(ann.daemon.social.people.view.doubted))
         assert friend.party.heard.blocks == []
         assert ann.env.store.commits - before < 30
+
+
+async def test_a_text_that_the_peer_gets_later_than_its_record_comes_soon(tmp_path: Path) -> None:
+    async with with_friend(tmp_path) as (ann, friend, link):
+        note = friend.note("Tide", words="high", time=ann.now(), payload=friend.text("high"))
+        friend.party.blocks.clear()
+        await friend.push(link, [note])
+        await until("three requests in vain", lambda: len(friend.party.heard.blocks) >= 3)
+        friend.text("high")
+        await until("the text to come", lambda: bool(complete(ann)))
 
 
 async def test_a_text_of_another_size_than_its_record_says_is_not_kept(tmp_path: Path) -> None:

@@ -210,3 +210,16 @@ def test_whoever_comes_and_goes_the_bounds_are_kept(steps: list[tuple[str, int]]
                 dialling.add(effect.key)
         assert len(view.neighbours) <= SMALL.most
         assert len(dialling) <= SMALL.dials
+
+
+def test_a_large_circle_exchanges_no_more_neighbours_in_all_than_a_small_one() -> None:
+    random, in_an_hour = Random(1), []
+    for members in (50, 500):
+        people, pauses = [AuthorId(random.randbytes(32)) for _ in range(members)], []
+        for _ in people:
+            view = Neighbourhood[int](chance=random.random)
+            view.wanted(people)
+            pauses.append(view.next_exchanges(0)[1])
+        assert min(pauses) < 600, "a partition still heals soon"
+        in_an_hour.append(members * 3600 / (sum(pauses) / members))
+    assert in_an_hour[1] < 1.2 * in_an_hour[0]

@@ -157,7 +157,11 @@ def drop_postings(db: sqlite3.Connection, stems: Words, docs: Words) -> None:
         at = int(np.searchsorted(ordered, chunk.first))
         if at < len(ordered) and ordered[at] <= chunk.last:
             postings = _read(db, chunk)
-            _keep(db, chunk, postings, ~are_among(keys_of(postings.stems, postings.docs), gone))
+            # The documents of a batch lie close together, so few postings need the look-up.
+            owners = postings.docs
+            named = (owners >= docs.min()) & (owners <= docs.max())
+            named[named.copy()] = are_among(keys_of(postings.stems[named], owners[named]), gone)
+            _keep(db, chunk, postings, ~named)
 
 
 def _keep(db: sqlite3.Connection, chunk: _Chunk, postings: Postings, kept: NDArray[np.bool_]) -> None:
