@@ -13,6 +13,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pkn_protocol.control.invitations import JoinState
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
@@ -43,7 +44,7 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
     data = random.Random(1).randbytes(5_000_000)
     (tmp_path / "tunnel.bin").write_bytes(data)
     publish = chiara.daemon.library.items.publish
-    await publish(PublishRequest(text="Lift and drag.\n", title="Wings", kind="page", audience="aero"))
+    await publish(PublishRequest(text="Lift and drag.\n", title="Wings", kind=Kind.PAGE, audience="aero"))
     await publish(PublishRequest(path=str(tmp_path / "tunnel.bin"), title="Tunnel", audience="aero"))
     await until_read(bruno, "Handbook", "Wings", "Tunnel")
     await circles(bruno).remove("aero", CircleRequest(("Chiara",)))

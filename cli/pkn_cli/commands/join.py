@@ -83,7 +83,8 @@ def _join(app: App, invitation: str, name: str | None) -> None:
 
 def _welcome(app: App, circle: Circle) -> None:
     name, typed = harmless(circle.name), shlex.quote(circle.name)
-    app.say(f"You are in {name} now, with {count(len(circle.members), 'other person', 'other people')}")
+    others = count(len(circle.members) - circle.owner_left, "other person", "other people")
+    app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {app.typed(f'list --circle {typed}')}")
     app.note(f"its people read what you publish with --to {typed}; the link made nobody trust anybody")
     if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):

@@ -109,7 +109,7 @@ class ChangeExchange:
                         done.add(link.peer.author)
 
         links = [one for one in self._network.links.values() if team and one.peer.author in team.people]
-        await asyncio.gather(*map(exchange, links))
+        await asyncio.gather(*(exchange(one) for one in links if not knows_only_rosters(one.peer.agent)))
         return done
 
     async def answer(self, link: PeerLink, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
@@ -174,7 +174,7 @@ class ChangeExchange:
         return compared
 
     async def _keep_telling(self, link: PeerLink, peer: _Peer) -> None:
-        again = self._env.monotonic() + _AGAIN_SECONDS
+        again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
         with suppress(LinkClosed):
             while not knows_only_rosters(link.peer.agent):
                 if self._env.monotonic() >= again:
@@ -186,14 +186,14 @@ class ChangeExchange:
                         if await self._tell(link, circle):
                             peer.told[circle] = offer
                         else:
-                            wait = _RETRY_SECONDS
+                            wait, retry = retry, min(2 * retry, _AGAIN_SECONDS)
                 await peer.due.wait(wait, gather=_GATHER_SECONDS)
 
     def _offer(self, team: Team, person: AuthorId) -> object:
         """Describe what a person would get, by a value that changes with it; None for nothing."""
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
-        if not (heads := team.log.heads_for(person)):
+        if self._env.keys.author not in team.people or not (heads := team.log.heads_for(person)):
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 

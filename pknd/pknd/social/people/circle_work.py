@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from pkn_protocol.control.circle_work import CircleWork, Contribution
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
+from pkn_protocol.teams.team import Team
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.continuations import offers
 from pknd.social.trust.holders import kept_files
@@ -70,6 +71,8 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         if view.me in circle.admins and _withheld(db, view, audience):
             text = f"{name} has late changes by former members, which count only if you accept them"
             alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
+        if isinstance(circle, Team) and view.me in circle.admins:
+            alerts += _seat_alerts(view, circle, name)
     for offer in offers(db, view.me, view.blocked):
         # A stranger must not raise an alert by inventing a circle.
         if offer.id in view.circles or offer.owner in view.trusted:
@@ -78,6 +81,21 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             )
             alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
     return alerts
+
+
+def _seat_alerts(view: PeopleView, team: Team, name: str) -> Iterator[Alert]:
+    for code, people, text in (
+        ("circle-blocked", view.blocked & team.people, f"blocked people read {name} until you remove them"),
+        (
+            "circle-voided",
+            team.voided,
+            f"{name} lost people whom a removed admin or machine added; add or remove them",
+        ),
+    ):
+        if people:
+            yield Alert(
+                code, f"{text}: {', '.join(sorted(view.name(one)[0] for one in people)[:MOST_NAMED])}"
+            )
 
 
 def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:

@@ -45,12 +45,12 @@ from pknd.social.trust.continuations import offers
 from pknd.social.trust.departures import write_departure, writing_key
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
-from pknd.social.trust.seats import note_leaving, open_links
+from pknd.social.trust.seats import is_leaving, note_leaving, open_links
 from pknd.social.trust.team_rosters import outdated
 from pknd.social.trust.team_writer import TeamWriter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.circles import choose_circle, items_in, rosters
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle, items_in, rosters
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import (
@@ -83,7 +83,7 @@ class NamedCircles:
         def work(db: sqlite3.Connection) -> Circles:
             known = [
                 *view.circles.values(),
-                *(one for one in view.offered.values() if _is_offered(view, one)),
+                *(one for one in view.offered.values() if _is_offered(db, view, one)),
             ]
             listed = {one.id for one in known}
             known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
@@ -142,7 +142,7 @@ class NamedCircles:
 
         await self._change(work)
         if len(people) > MOST_MEMBERS:
-            await self.add(name, replace(request, past=True, name=None))
+            await self.add(name, replace(request, past=True, name=None, yes=True))
         return await self.circle(name)
 
     async def admin(self, ref: str, request: CircleRequest) -> Circle:
@@ -409,10 +409,11 @@ def _checked_member_name(typed: str) -> str:
     return name
 
 
-def _is_offered(view: PeopleView, circle: AnyCircle) -> bool:
+def _is_offered(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> bool:
     """Tell a circle that the user can join from one that they deleted, or left as an admin."""
     if isinstance(circle, Team):
-        return view.me in circle.people.union(circle.leavers) and circle.people != {view.me}
+        has_left = choices_of_circles(db).get(circle.id) is False and is_leaving(db, view.me, circle)
+        return view.me in circle.people.union(circle.leavers) and not (has_left and view.me in circle.admins)
     return circle.owner != view.me
 
 

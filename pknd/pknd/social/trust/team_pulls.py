@@ -15,7 +15,7 @@ from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
 from pknd.social.trust.named_circles import MOST_CIRCLES
-from pknd.social.trust.team_upkeep import compared_at, is_behind, note_compared
+from pknd.social.trust.team_upkeep import ABSENCE_MS, compared_at, is_behind, note_compared
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removed_devices import removed_at
@@ -99,11 +99,11 @@ def take_pulled(
 
 
 def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
-    """A guest whom this machine admitted while it was behind knows no more than it does."""
+    """A guest whom this machine admitted while it was behind knows no more than it does, at first."""
     seats = [seat for seat, _ in team.log.seats(peer.author)]
-    if is_behind(db, env, team):
+    if is_behind(db, env, team) and peer.author not in team.admins:
         # An own change that came back after a restore has arrived later than it was made.
-        since, arrivals = compared_at(db, team.id), arrivals_of(db, team.id)
+        since, arrivals = max(compared_at(db, team.id), env.now() - ABSENCE_MS), arrivals_of(db, team.id)
         seats = [
             one
             for one in seats

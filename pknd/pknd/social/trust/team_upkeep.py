@@ -82,7 +82,7 @@ def intruders(
 
 def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     team, me = team_of(db, circle), env.keys.author
-    if team is None or me not in team.admins or not may_act(db, env, team):
+    if team is None or me not in {team.owner, *team.admins} or not may_act(db, env, team):
         return False
     # Plain members make a key only when they write: all of them would do it at once.
     return circle_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
@@ -99,6 +99,8 @@ def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Recor
 
 
 def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
+    if me not in team.admins:
+        return []
     # Another device of the founder may have written rosters before it heard of the changes.
     acts = missed_in_rosters(db, team) if team.owner == me else []
     final = {act.device for _, act in team.log.acts(Lost) if act.final}
