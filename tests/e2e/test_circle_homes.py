@@ -31,8 +31,11 @@ def damage(node: Node, table: str) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("lost", ["home", "peer", "former_member", "listed_record"])
-def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str) -> None:
+@pytest.mark.parametrize(
+    ("lost", "continued"),
+    [("home", False), ("former_member", False), ("listed_record", False), ("home", True), ("peer", True)],
+)
+def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str, continued: bool) -> None:
     anna, bruno, xenia = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Xenia"))
     with running(anna, bruno, xenia):
         anna.pkn("circle", "new", "aero")
@@ -53,6 +56,11 @@ def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str) -> 
         xenia.stop()
         anna.start().connect(bruno)
         wait_for("both to be withheld", lambda: withheld(anna) == 2)
+        if continued:
+            wait_for("her note to be back", lambda: listed(bruno) == {"Hers"})
+            assert "Kept" in bruno.pkn("show", hers)["text"]
+            bruno.pkn("circle", "continue", "aero", "--yes")
+            anna, bruno = bruno, anna
         bruno.stop()
         anna.pkn("invite", "--circle", "aero")
         backup = str(tmp_path / "backup")
@@ -67,6 +75,7 @@ def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str) -> 
         finally:
             anna.run("down")
         anna.start()
+        assert anna.pkn("circle", "show", "aero")["admin"]
         assert (listed(anna), withheld(anna)) == ({"Hers"}, 2)
         assert "Kept" in anna.pkn("show", hers)["text"]
         assert "open" not in [one["state"] for one in anna.pkn("invite", "list")["invitations"]]

@@ -22,7 +22,9 @@ from pkn_protocol.teams.changes import (
     Remove,
     epoch_key,
     secret_hash,
+    sign_change,
 )
+from pkn_protocol.teams.continuing import carried_over
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 from tests.vectors.relayed import TIME
@@ -82,6 +84,14 @@ def played(story: str) -> ChangeLog:
     return founded().extended(change for log in logs.values() for change in log.changes)
 
 
+def continued() -> ChangeLog:
+    """D continues the circle after E has joined it."""
+    old, me = Team(played("A+E"), {}), PEOPLE["D"]
+    seat = Add(me, "D", admin=True, continues=True)
+    first = sign_change(seat, circle=CIRCLE, author=me, key=DEVICES["D"], time=TIME)
+    return signed(ChangeLog(CIRCLE, first.id).extended([first]), "D", *carried_over(old, me, old.names))
+
+
 def history(name: str, log: ChangeLog) -> dict[str, Any]:
     team = Team(log, {})
     return {
@@ -109,6 +119,7 @@ def files() -> dict[str, Any]:
             *(one.block.hex() for one in founded().changes),
         ],
         "histories": [*(history(story, played(story)) for story in STORIES), history("the other acts", log)],
+        "continuation": history("D continues after A+E", continued()),
         "key": {
             "secret": SECRET.hex(),
             "change": cid_text(key),

@@ -55,6 +55,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         members=news.members,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
+        circles=await face.circles(),
         mine=mine.items,
         watches=watches.watches,
         notes=sum(one.items for one in near.people),

@@ -83,7 +83,8 @@ class Joins:
                 while not attempt.is_over and _is_in_a_crowd(attempt):
                     attempt.round_over.clear()
                     await attempt.round_over.wait()
-        if content.kind is Kind.CIRCLE and {one.problem for one in attempt.problems} == {ANOTHER_PERSON}:
+        is_foreign = {one.problem for one in attempt.problems} == {ANOTHER_PERSON} and not attempt.admins
+        if content.kind is Kind.CIRCLE and is_foreign:
             await self._joining.give_up(attempt.saved.number)
             raise DomainError(
                 ErrorCode.CONFLICT,

@@ -76,9 +76,9 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
     for offer in offers(db, view.me, view.blocked):
         # A stranger must not raise an alert by inventing a circle.
         if offer.id in view.circles or offer.owner in view.trusted:
-            text = (
-                f"{view.name(offer.owner)[0]} continues {offer.name} as its admin, and asks you to come along"
-            )
+            name, claimed = view.name(offer.owner)
+            who = f"“{name}” (a claimed name)" if claimed else name
+            text = f"{who} continues {offer.name} as its admin, and asks you to come along"
             alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
     return alerts
 
