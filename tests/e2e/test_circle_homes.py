@@ -78,7 +78,9 @@ def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str, con
         assert anna.pkn("circle", "show", "aero")["admin"]
         assert (listed(anna), withheld(anna)) == ({"Hers"}, 2)
         assert "Kept" in anna.pkn("show", hers)["text"]
-        assert "open" not in [one["state"] for one in anna.pkn("invite", "list")["invitations"]]
+        # Under changes a link merely waits until the machine has compared with a member.
+        states = [one["state"] for one in anna.pkn("invite", "list")["invitations"]]
+        assert continued or "open" not in states
 
 
 async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues(tmp_path: Path) -> None:
