@@ -21,7 +21,8 @@ def test_changes_from_two_roots_never_count_together() -> None:
     )
     assert old.extended([*new.changes, bridge]) is old
     assert new.extended([*old.changes, bridge]) is new
-    assert (Team(new, {}).people, Team(new, {}).admins) == ({PEOPLE["D"], PEOPLE["E"]}, {PEOPLE["D"]})
+    assert Team(new, {}).people == {PEOPLE["D"], PEOPLE["E"]}
+    assert Team(new, {}).admins == {PEOPLE["D"]}
 
 
 def test_a_removed_founder_is_heard_only_by_people_who_are_out_or_have_no_admin() -> None:
