@@ -11,7 +11,8 @@ from collections.abc import Iterable
 from functools import partial
 
 from pkn_protocol.gossip.neighbourhood import ViewLimits
-from pkn_protocol.records.circles import NONCE_BYTES, EpochKey, seal_record
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle

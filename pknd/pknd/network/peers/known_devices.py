@@ -72,10 +72,10 @@ class NeighbourCandidates:
         if author is None:
             return NeighbourCandidate(device)
         holds = self._held_by.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset())
-        for people in view.colleagues.values():
+        for people in map(view.members, view.circles):
             if author in people:
                 # No copy in the usual case, since the dialer describes hundreds of colleagues in each turn.
-                holds = people if holds - {view.me} <= people else holds | people
+                holds = people if holds <= people else holds | people
         return NeighbourCandidate(
             device,
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
