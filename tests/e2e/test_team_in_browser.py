@@ -62,7 +62,7 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         change(bruno, "End 1 open link", "End all links")
         change(anna, "Leave the circle", "Leave it")
         visit(chiara, AERO, "3 people")
-        change(chiara, "The admins have gone for good", "Continue the circle")
+        change(chiara, "If all admins have gone for good", "Continue the circle")
         press(chiara, "Yes, go ahead")
         visit(dario, "/", "asks you to come along")
         visit(dario, AERO, "Chiara continues this circle")

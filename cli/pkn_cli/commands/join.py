@@ -77,7 +77,8 @@ def _join(app: App, invitation: str, name: str | None) -> None:
     if found.state is not JoinState.JOINED:
         raise AlreadyTold(
             "not connected yet",
-            f"your daemon goes on trying until {moment(found.expires)}; {app.typed('join')} shows the state",
+            f"your daemon goes on trying until {moment(found.expires)}; {app.typed('join')} shows the state"
+            "; if the inviter has left, ask for a new invitation",
         )
 
 

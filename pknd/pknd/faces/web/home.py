@@ -62,6 +62,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         problems=services.problems(),
         alerts=[one for one in await services.status.alerts() if in_words(one.next)],
         strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
+        colleagues_online=any(one.online and one.circles for one in near.people),
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],
     )
 

@@ -22,6 +22,7 @@ from pkn_protocol.control.work import (
 )
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files import shown
@@ -245,9 +246,16 @@ class Retracting:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
                 f"only its author can retract a {held.record.kind}",
-                NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)}),
+                _instead_of_retracting(held),
             )
         return held
+
+
+def _instead_of_retracting(held: Held) -> NextStep | str:
+    if name_in(held.record.audience or "") is None:
+        return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
+    # Blocking a colleague would hide all their work for the circle.
+    return "edit the page instead" if held.record.kind == "page" else "say in a comment what is wrong with it"
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
@@ -294,6 +302,6 @@ def _own_version(db: sqlite3.Connection, held: Held, me: AuthorId) -> Held:
         raise DomainError(
             ErrorCode.NOT_YOURS,
             "only its author can retract an item",
-            NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)}),
+            _instead_of_retracting(held),
         )
     return own

@@ -97,7 +97,7 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
     reason = (
         "this page is not yours, and it is sealed: you cannot know who else reads it"
         if kind == ItemKind.PAGE
-        else f"this {kind} is not yours; of others' items only public pages can be continued"
+        else f"this {kind} is not yours; you can edit others' pages that are public or in your circles"
     )
     raise DomainError(
         ErrorCode.NOT_YOURS, reason, NextStep(Step.CUT_ITEM, {"item": cid_text(record.item_id)})
