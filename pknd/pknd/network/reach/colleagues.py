@@ -17,6 +17,8 @@ from pknd.storage.config.file import ConfigFile
 
 _MOST_TAKEN = 2 * m.MOST_COLLEAGUES
 """Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
+_TURN_SECONDS, _MOST_TURNS = 0.5, 60
+"""The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
 
 
 class ColleagueAddresses:
@@ -36,6 +38,8 @@ class ColleagueAddresses:
         self._dialer = dialer
         self._candidates = candidates
         self._taken: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
+        self._waiting: list[tuple[m.Contact, m.Endpoint]] = []
+        self._since: float | None = None
         self._agreed: dict[Link, bool] = {}
         self._heard: dict[Link, m.Present] = {}
 
@@ -66,7 +70,7 @@ class ColleagueAddresses:
         self._take(link, self._heard.pop(link, m.Present()))
 
     def review(self) -> None:
-        """Act on the last messages: dial the named colleagues, and list the connected ones who agree."""
+        """Act on the last messages: note the named colleagues, and list the connected ones who agree."""
         for link, present in self._heard.items():
             self._take(link, present)
         for link, agreed in self._agreed.items():
@@ -75,6 +79,22 @@ class ColleagueAddresses:
                 keep_newest(self._memory.listed, contact_of(link.peer), listener)
             else:
                 self._memory.listed.pop(contact_of(link.peer), None)
+
+    def dial_due(self, now: float) -> float | None:
+        """Give the dialer the next named colleague, and return the seconds until another is due."""
+        connected = {link.peer.device for link in self._agreed}
+        self._waiting = [one for one in self._waiting if one[0].device not in connected]
+        if not self._waiting:
+            self._since = None
+            return None
+        members = max((len(people) for link in self._agreed for people in self._common(link)), default=1)
+        pause = _TURN_SECONDS * min(members, _MOST_TURNS)
+        if self._since is None:
+            self._since = now
+        elif now >= self._since + pause:
+            self._since = now
+            self._dial(*self._waiting.pop(0))
+        return self._since + pause - now
 
     def for_peer(self, link: Link) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
         """Choose addresses for a peer. Each connection gets other ones, so no member is dialled by all."""
@@ -90,7 +110,7 @@ class ColleagueAddresses:
             if named not in taken and len(taken) < _MOST_TAKEN:
                 taken.add(named)
                 keep_newest(self._memory.named, *named)
-                self._dial(*named)
+                self._waiting.append(named)
 
     def _fitting(
         self, link: Link, named: tuple[tuple[m.Contact, m.Endpoint], ...]

@@ -65,6 +65,7 @@ class Reach:
         *,
         chance: Callable[[], float],
     ) -> None:
+        self._clock = env.monotonic
         self._config = config
         self._network = network
         self._wake = Wakeup()
@@ -99,7 +100,8 @@ class Reach:
             self._colleagues.review()
             self._tell_all()
             self._tasks.begin(self.memory.save())
-            pause = min(self.meetings.begin_due() or _MOST_PAUSE_SECONDS, _MOST_PAUSE_SECONDS)
+            pauses = self.meetings.begin_due(), self._colleagues.dial_due(self._clock())
+            pause = min(filter(None, (*pauses, _MOST_PAUSE_SECONDS)))
             await asyncio.sleep(_LEAST_PAUSE_SECONDS)
             if not await self._wake.wait(pause - _LEAST_PAUSE_SECONDS):
                 # Temporary IPv6 addresses change while the network stays the same.
