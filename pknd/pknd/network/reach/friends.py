@@ -129,8 +129,14 @@ class Friends:
 
     def reports(self) -> list[tuple[Link, m.Present]]:
         """List what introducers have last said, helpers first and then the nearest."""
-        heeded = [(link, told) for link, told in self._reports.items() if self.wanted_through(link)]
+        heeded = [(link, told) for link, told in self._reports.items() if self._is_heeded(link)]
         return sorted(heeded, key=lambda report: (not report[1].helper, report[0].rtt_ms or 0))
+
+    def _is_heeded(self, link: Link) -> bool:
+        """Tell whether a peer may introduce anybody, without listing the members of a large circle."""
+        if link.is_relayed or not self.takes_part:
+            return False
+        return self.relies_on(link) or bool(self.wanted_through(link))
 
     def present(self) -> dict[m.Contact, list[Link]]:
         """Return the devices that can be met now, each with its introducers."""
