@@ -17,7 +17,7 @@ def meet(world: World) -> None:
     world.tell("all meet")
     for machine in world.machines.values():
         world.start(machine)
-    for check in (_knows_its_groups, _has_enough, _has_no_more, _logged_no_error):
+    for check in (_knows_its_groups, knows_the_team, _has_enough, _has_no_more, _logged_no_error):
         for machine in world.machines.values():
             check(world, machine)
     world.model.all_have_met()
@@ -34,6 +34,14 @@ def try_other_ways_out(world: World, machine: Machine) -> None:
     assert {marker: path for marker, path in _markers_in(out).items() if marker not in public} == {}
     for marker in _forbidden(world, machine):
         assert not machine.find(marker, "everyone"), f"{machine.name} finds {marker}"
+
+
+def knows_the_team(world: World, machine: Machine) -> None:
+    """Members know all people and admins, and the others know that they are out."""
+    team = world.model.team
+    people = team.people if machine.person in team.people else ()
+    due = {world.machines[one].key: one in team.admins for one in people}
+    wait_for(f"{machine.name} to know {team}", lambda: machine.team() == due)
 
 
 def _knows_its_groups(world: World, machine: Machine) -> None:

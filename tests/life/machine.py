@@ -10,7 +10,7 @@ from typing import Any
 import pkn_client
 from pkn_cli.client import path_of
 from pknd.storage.store.engine.backups import backups
-from tests.life.model import PERSON_AT, Audience, Item, Role, Text
+from tests.life.model import PERSON_AT, TEAM, Audience, Item, Role, Text
 from tests.support.harness import Node, wait_for
 
 _ABSENT = ("no-such-item", "retracted", "unreachable", "timed-out")
@@ -67,6 +67,17 @@ class Machine(Node):
                     self.ask("POST", "circles", circle["name"], "join")
                 return {member["id"] for member in circle["members"]}
         return None
+
+    def team(self) -> dict[str, bool]:
+        """Map the keys of the team's people to whether they are admins; nobody unless the user is in it."""
+        for circle in self.ask("GET", "circles")["circles"]:
+            if circle["name"] == TEAM and circle["joined"]:
+                people = circle["members"] + ([] if circle["owner_left"] else [circle["owner"]])
+                return {one["id"]: one["admin"] for one in people}
+        return {}
+
+    def changes(self) -> set[bytes]:
+        return {change for (change,) in self.asked_of_disk("SELECT id FROM circle_change")}
 
     def admit(self, group: Audience, other: Machine, *, past: bool) -> None:
         if group.is_circle:

@@ -13,6 +13,7 @@ from pathlib import Path
 PERSON_AT = {"anna": "anna", "laptop": "anna", "bruno": "bruno", "chiara": "chiara", "dario": "dario"}
 PEOPLE = sorted(set(PERSON_AT.values()))
 CIRCLE_OWNERS = {"garden": "anna", "choir": "bruno"}
+TEAM, FOUNDER = "aero", "anna"
 
 
 @dataclass(eq=False)
@@ -33,7 +34,7 @@ class Audience:
 
     @property
     def is_circle(self) -> bool:
-        return self.name in CIRCLE_OWNERS
+        return self.name in (*CIRCLE_OWNERS, TEAM)
 
     def become_known(self) -> None:
         self.surely = {machine: set(self.people) for machine in PERSON_AT}
@@ -41,6 +42,22 @@ class Audience:
 
     def is_settled(self, machine: str, person: str) -> bool:
         return (person in self.surely[machine]) == (person in self.perhaps[machine])
+
+
+@dataclass(eq=False)
+class Team(Audience):
+    """A circle with several admins. Its founder is one of the members, or is gone."""
+
+    admins: set[str] = field(default_factory=set)
+    link: str | None = None
+    """The newest link, while it is open."""
+    link_maker: str = FOUNDER
+    informed: set[str] = field(default_factory=set)
+    """Machines that are known to have all changes."""
+
+    @property
+    def people(self) -> set[str]:
+        return set(self.members)
 
 
 class Role(Enum):
@@ -58,6 +75,8 @@ class Text:
     step: int
     may: set[str]
     must: set[str]
+    held: set[str] = field(default_factory=set)
+    """The members of the team who had it at the last meeting."""
 
 
 @dataclass(eq=False)
@@ -82,6 +101,7 @@ class Model:
         self.step = 0
         self.trusted = {person: Audience("trusted", person) for person in PEOPLE}
         self.circles = {name: Audience(name, owner) for name, owner in CIRCLE_OWNERS.items()}
+        self.team = Team(TEAM, FOUNDER)
         self.items: list[Item] = []
         self.secrets: dict[str, str] = {}
         """Markers that were never shared, each with the person who wrote it."""
@@ -93,7 +113,7 @@ class Model:
     def audiences(self, machine: str) -> list[Audience]:
         """List what can be chosen at a machine, beside single people."""
         me = PERSON_AT[machine]
-        circles = [circle for circle in self.circles.values() if me in circle.surely[machine]]
+        circles = [one for one in (*self.circles.values(), self.team) if me in one.surely[machine]]
         return [Audience("public", me, set(PEOPLE)), Audience("private", me), self.trusted[me], *circles]
 
     def at_hand(self, machine: str) -> list[Item]:
@@ -132,7 +152,10 @@ class Model:
             believed.add(person)
         for item, text in self._texts_for(group) if past else ():
             text.may.add(person)
-            if text.author == item.author == group.owner in text.must and item.retracted_at is None:
+            is_kept = text.author == item.author == group.owner in text.must
+            if group is self.team:
+                is_kept = bool(text.held & text.must & item.versions[0].must)
+            if is_kept and item.retracted_at is None:
                 text.must.add(person)
 
     def remove(self, machine: str, group: Audience, person: str) -> None:
@@ -142,7 +165,13 @@ class Model:
             believed.discard(person)
         for item, text in self._texts_for(group):
             text.must.discard(person)
-            if person in (item.author, text.author):
+            text.held.discard(person)
+            if group is self.team:
+                # A former member's work counts as far as the remover has it.
+                is_listed = PERSON_AT[machine] in text.held and item.retracted_at is None
+                if person in (item.author, text.author) and not is_listed:
+                    text.must.clear()
+            elif person in (item.author, text.author):
                 # A former member's work stays where it is, but is not passed on.
                 text.must.clear()
 
@@ -157,8 +186,11 @@ class Model:
                     text.must -= set(PEOPLE) if me in (item.author, text.author) else {me}
 
     def all_have_met(self) -> None:
-        for group in self.groups:
+        for group in (*self.groups, self.team):
             group.become_known()
+        self.team.informed = {at for at, person in PERSON_AT.items() if person in self.team.people}
+        for _, text in self._texts_for(self.team):
+            text.held = set(text.must)
         for item in self.items:
             current = item.versions[-1]
             item.up_to_date = {at for at, person in PERSON_AT.items() if self.is_owed(item, current, person)}

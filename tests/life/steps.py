@@ -6,29 +6,35 @@ daemon says: then a seed always gives the same life.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pkn_client
+from tests.life import team_steps
 from tests.life.checks import meet
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role
-from tests.life.world import World, others_than
+from tests.life.world import NothingToDo, World, others_than
 from tests.support.harness import wait_for
 
-T = TypeVar("T")
 Step = Callable[[World, Machine], None]
 
 
-class NothingToDo(Exception):
-    """The step finds nothing to act on at this machine."""
-
-
 def publish(world: World, at: Machine) -> None:
-    friend = _one_of(world, others_than(at.person))
-    audience = _one_of(world, [*world.model.audiences(at.name), Audience(friend, at.person, {friend})])
-    kind, marker = _one_of(world, ["note", "page"]), world.marker()
+    friend = world.one_of(others_than(at.person))
+    audience = world.one_of([*world.model.audiences(at.name), Audience(friend, at.person, {friend})])
+    _publish(world, at, audience)
+
+
+def publish_for_team(world: World, at: Machine) -> None:
+    _publish(
+        world, at, world.one_of(one for one in world.model.audiences(at.name) if one is world.model.team)
+    )
+
+
+def _publish(world: World, at: Machine, audience: Audience) -> None:
+    kind, marker = world.one_of(["note", "page"]), world.marker()
     world.tell(f"{at.name} publishes the {kind} {marker} for {audience.name}")
     made = at.ask("POST", "items", text=_note(world, at, marker), kind=kind, audience=at.name_of(audience))
     world.model.write(at.name, Item(made["id"], at.person, audience, kind), Role.VERSION, marker, made["id"])
@@ -40,21 +46,21 @@ def edit(world: World, at: Machine) -> None:
             item.author == at.person or (item.kind == "page" and item.audience.is_circle)
         )
 
-    item, marker = _one_of(world, filter(is_editable, world.model.at_hand(at.name))), world.marker()
+    item, marker = world.one_of(filter(is_editable, world.model.at_hand(at.name))), world.marker()
     world.tell(f"{at.name} edits {item.texts[0].marker}: {marker}")
     made = at.ask("PUT", "items", item.id, text=_note(world, at, marker))
     world.model.write(at.name, item, Role.VERSION, marker, made["id"])
 
 
 def comment(world: World, at: Machine) -> None:
-    item, marker = _one_of(world, world.model.at_hand(at.name)), world.marker()
+    item, marker = world.one_of(world.model.at_hand(at.name)), world.marker()
     world.tell(f"{at.name} comments on {item.texts[0].marker}: {marker}")
     made = at.ask("POST", "items", item.id, "comments", text=f"And {marker} too.")
     world.model.write(at.name, item, Role.COMMENT, marker, made["id"])
 
 
 def retract(world: World, at: Machine) -> None:
-    item = _one_of(world, (item for item in world.model.at_hand(at.name) if item.author == at.person))
+    item = world.one_of(item for item in world.model.at_hand(at.name) if item.author == at.person)
     world.tell(f"{at.name} retracts {item.texts[0].marker}")
     at.ask("DELETE", "items", item.id)
     item.retracted_at = world.model.step
@@ -65,13 +71,13 @@ def change_trust(world: World, at: Machine) -> None:
 
 
 def change_circle(world: World, at: Machine) -> None:
-    circle = _one_of(world, (one for one in world.model.circles.values() if one.owner == at.person))
+    circle = world.one_of(one for one in world.model.circles.values() if one.owner == at.person)
     _change(world, at, circle, past=world.chance.random() < 0.5)
 
 
 def add_file(world: World, at: Machine) -> None:
     """Move a note with its attachment into the followed folder."""
-    audience = _one_of(world, world.model.audiences(at.name))
+    audience = world.one_of(world.model.audiences(at.name))
     marker, attached = world.marker(), world.marker()
     world.tell(f"{at.name} saves {marker} with the attachment {attached} for {audience.name}")
     folder = world.folder / f"topic-{world.model.step}"
@@ -149,7 +155,7 @@ def restore(world: World, at: Machine) -> None:
 
 
 def repair(world: World, at: Machine) -> None:
-    table = _one_of(world, ["record", "payload", "epoch", "peer"])
+    table = world.one_of(["record", "payload", "epoch", "peer", "circle_change", "circle_key"])
     meet(world)
     world.tell(f"{at.name} loses the table {table}, and is repaired")
     at.damage_and_repair(table)
@@ -157,14 +163,20 @@ def repair(world: World, at: Machine) -> None:
 
 
 STEPS: dict[Step, int] = {
-    publish: 9,
-    edit: 6,
-    comment: 6,
-    retract: 3,
-    change_trust: 4,
-    change_circle: 5,
-    add_file: 4,
-    change_file: 3,
+    publish: 6,
+    publish_for_team: 3,
+    edit: 5,
+    comment: 5,
+    retract: 2,
+    change_trust: 3,
+    change_circle: 3,
+    team_steps.add: 1,
+    team_steps.join_by_link: 2,
+    team_steps.promote: 1,
+    team_steps.remove: 2,
+    team_steps.leave: 1,
+    add_file: 3,
+    change_file: 2,
     make_file_private: 1,
     follow_another_folder: 1,
     stop: 2,
@@ -176,7 +188,7 @@ STEPS: dict[Step, int] = {
 
 
 def _change(world: World, at: Machine, group: Audience, *, past: bool) -> None:
-    person = _one_of(world, (one for one in others_than(at.person) if group.is_settled(at.name, one)))
+    person = world.one_of(one for one in others_than(at.person) if group.is_settled(at.name, one))
     if person in group.members:
         world.tell(f"{at.name} removes {person} from {group.name}")
         at.remove(group, world.machines[person])
@@ -195,6 +207,7 @@ def _come_back(world: World, at: Machine, step: int) -> None:
     for group in world.model.groups:
         if group.owner == at.person:
             _correct(world, at, group)
+    team_steps.come_back(world, at)
     followed = {folder["path"] for folder in at.ask("GET", "folders")["folders"]}
     for path in followed - {str(at.followed)}:
         at.ask("DELETE", "folders", path=path)
@@ -221,15 +234,9 @@ def _correct(world: World, at: Machine, group: Audience) -> None:
                     raise
 
 
-def _one_of(world: World, choices: Iterable[T]) -> T:
-    if not (listed := list(choices)):
-        raise NothingToDo
-    return world.chance.choice(listed)
-
-
 def _followed_item(world: World, at: Machine) -> Item:
     items = world.model.at_hand(at.name)
-    return _one_of(world, (item for item in items if item.file and at.followed in item.file.parents))
+    return world.one_of(item for item in items if item.file and at.followed in item.file.parents)
 
 
 def _secret(world: World, at: Machine) -> str:
@@ -239,7 +246,7 @@ def _secret(world: World, at: Machine) -> str:
 
 
 def _note(world: World, at: Machine, marker: str) -> str:
-    form = _one_of(world, ["", "", "%% {} %%", "<!-- {} -->"])
+    form = world.one_of(["", "", "%% {} %%", "<!-- {} -->"])
     hidden = form and form.format(_secret(world, at))
     return f"# Day {world.model.step}\n\nWe spoke of {marker} {hidden} at lunch.\n"
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.life.checks import meet, try_other_ways_out
-from tests.life.steps import STEPS, NothingToDo, Step
-from tests.life.world import World
+from tests.life.steps import STEPS, Step
+from tests.life.world import NothingToDo, World
 
 STEPS_BETWEEN_MEETINGS = 15
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
@@ -52,7 +52,7 @@ def take(world: World, step: Step) -> bool:
 
 
 def test_a_short_life(tmp_path: Path) -> None:
-    assert live(tmp_path, seed=1, rounds=1) == set(STEPS), "choose a seed that takes every step"
+    assert live(tmp_path, seed=41, rounds=1) == set(STEPS), "choose a seed that takes every step"
 
 
 @pytest.mark.long

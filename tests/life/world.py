@@ -7,19 +7,26 @@ import os
 import random
 import re
 import time
+from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 import pkn_client
 from pknd.network.devices.joining import DeviceJoin, device_invitation
 from pknd.storage.home import open_home
 from tests.life.machine import Machine
-from tests.life.model import PEOPLE, PERSON_AT, Model
+from tests.life.model import FOUNDER, PEOPLE, PERSON_AT, TEAM, Model
 from tests.support.harness import wait_for
 
+T = TypeVar("T")
 _LETTERS = "bcdfghklmnp"
 MARKER = re.compile(f"qz[{_LETTERS}]{{10}}".encode())
 """No stemmer changes such a word, and no two are a typing error apart."""
+
+
+class NothingToDo(Exception):
+    """The step finds nothing to act on at this machine."""
 
 
 class World:
@@ -43,10 +50,23 @@ class World:
             else:
                 for other in others:
                     owner.admit(group, self.machines[other], past=True)
+        self._found_team()
         for machine in self.machines.values():
             if machine.name != machine.person:
                 self.join(machine)
             machine.follow()
+
+    def _found_team(self) -> None:
+        """Two people join by a link, and one of them becomes an admin."""
+        team, founder = self.model.team, self.machines[FOUNDER]
+        admin, member = self.chance.sample(others_than(FOUNDER), 2)
+        founder.ask("POST", "circles", TEAM, "new", people=[])
+        team.link = founder.ask("POST", "invitations", circle=TEAM)["invitation"]
+        for guest in (self.machines[admin], self.machines[member]):
+            guest.ask("POST", "joins", invitation=team.link)
+        wait_for("the guests to join", lambda: len(founder.team()) == 3)
+        founder.ask("POST", "circles", TEAM, "admin", people=[admin])
+        team.members, team.admins = {FOUNDER, admin, member}, {FOUNDER, admin}
 
     def close(self) -> None:
         for machine in self.machines.values():
@@ -59,6 +79,11 @@ class World:
             machine.start()
             for other in running:
                 wait_for(f"{machine.name} to reach {other.name}", partial(_connects, machine, other))
+
+    def one_of(self, choices: Iterable[T]) -> T:
+        if not (listed := list(choices)):
+            raise NothingToDo
+        return self.chance.choice(listed)
 
     def marker(self) -> str:
         return "qz" + "".join(self.chance.choices(_LETTERS, k=10))

@@ -1,0 +1,123 @@
+"""Steps that change who is in the team.
+
+An admin first hears of all earlier changes, while the other machines may lag behind. Changes made at the same
+time are the subject of tests/protocol/teams.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pkn_client
+from tests.life.checks import knows_the_team, meet
+from tests.life.machine import Machine
+from tests.life.model import PEOPLE, TEAM
+from tests.life.world import NothingToDo, World
+from tests.support.harness import wait_for
+
+
+def add(world: World, at: Machine) -> None:
+    team, past = world.model.team, world.chance.random() < 0.5
+    guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people)
+    world.tell(f"{at.name} adds {guest.name} to {TEAM}, past={past}")
+    at.admit(team, guest, past=past)
+    world.model.admit(at.name, team, guest.person, past=past)
+    world.start(guest)
+    _take_seat(guest, at)
+
+
+def come_back(world: World, at: Machine) -> None:
+    """An earlier state may have the choice to be out. The user corrects it."""
+    people = world.model.team.people
+    if at.person in people:
+        _take_seat(at, world.machines[min(people - {at.person})])
+
+
+def join_by_link(world: World, at: Machine) -> None:
+    """The link may be that of an admin who is off, or has left."""
+    team = world.model.team
+    guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people)
+    if team.link is None or team.link_maker == guest.person:
+        team.link, team.link_maker = at.ask("POST", "invitations", circle=TEAM)["invitation"], at.person
+    world.tell(f"{guest.name} joins {TEAM} by a link of {team.link_maker}")
+    world.start(guest)
+    _inform_all(world, at)
+    guest.ask("POST", "joins", invitation=team.link)
+    world.model.admit(at.name, team, guest.person, past=True)
+    knows_the_team(world, guest)
+    knows_the_team(world, at)
+
+
+def promote(world: World, at: Machine) -> None:
+    team = world.model.team
+    member = _chosen_by_admin(world, at, team.people - team.admins)
+    world.tell(f"{at.name} makes {member.name} an admin of {TEAM}")
+    at.ask("POST", "circles", TEAM, "admin", people=[member.key])
+    team.admins.add(member.person)
+    world.model.admit(at.name, team, member.person, past=True)
+    # An admin who still lacks the past would list too little of a leaver's work.
+    meet(world)
+
+
+def remove(world: World, at: Machine) -> None:
+    member = _chosen_by_admin(world, at, _dispensable(world, at))
+    world.tell(f"{at.name} removes {member.name} from {TEAM}")
+    at.ask("POST", "circles", TEAM, "remove", people=[member.key], yes=True)
+    _note_out(world, at, member)
+    world.model.team.link = None
+
+
+def leave(world: World, at: Machine) -> None:
+    member = _chosen_by_admin(world, at, _dispensable(world, at))
+    world.tell(f"{member.name} leaves {TEAM}")
+    world.start(member)
+    _inform_all(world, at)
+    member.ask("POST", "circles", TEAM, "leave", yes=True)
+    _note_out(world, at, member)
+    knows_the_team(world, at)
+
+
+def _chosen_by_admin(world: World, at: Machine, people: set[str]) -> Machine:
+    team = world.model.team
+    if at.person not in team.admins:
+        raise NothingToDo
+    chosen = world.machines[world.one_of(sorted(people))]
+    if at.name not in team.informed:
+        world.start(source := world.machines[min(team.informed)])
+        _inform_all(world, source)
+    team.informed = {at.name}
+    return chosen
+
+
+def _inform_all(world: World, source: Machine) -> None:
+    """Wait until the running machines of members have all changes."""
+    running = [
+        one for one in world.machines.values() if one.process and one.person in world.model.team.people
+    ]
+    wait_for(
+        f"the changes of {source.name}", lambda: all(source.changes() <= one.changes() for one in running)
+    )
+    for machine in running:
+        knows_the_team(world, machine)
+
+
+def _dispensable(world: World, at: Machine) -> set[str]:
+    """Two people stay, so that a restored machine gets the team back."""
+    people = world.model.team.people
+    return people - {at.person} if len(people) > 2 else set()
+
+
+def _note_out(world: World, at: Machine, member: Machine) -> None:
+    world.model.team.admins.discard(member.person)
+    world.model.remove(at.name, world.model.team, member.person)
+
+
+def _take_seat(guest: Machine, member: Machine) -> None:
+    def joins() -> bool:
+        with suppress(pkn_client.Error):
+            return (
+                member.changes() <= guest.changes() and guest.ask("POST", "circles", TEAM, "join")["joined"]
+            )
+        return False
+
+    wait_for(f"{guest.name} to be offered {TEAM}", joins)
