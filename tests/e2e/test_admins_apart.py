@@ -156,3 +156,24 @@ async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> N
     await circles(bruno).unlink("aero")
     with pytest.raises(DomainError, match="has removed"):
         await join(dario, office.link)
+
+
+async def test_a_restore_does_not_bring_a_leaver_back(office: Office, tmp_path: Path) -> None:
+    anna, bruno, chiara, _ = office.people
+    await office.stop(anna, chiara)
+    shutil.copytree(chiara.folder, tmp_path / "copy")
+    await office.start(chiara)
+    await compare(chiara, bruno)
+    await circles(chiara).leave("aero")
+    await until_members(bruno, anna, bruno)
+    await office.stop(chiara)
+    chiara.folder = tmp_path / "copy"
+    await office.start(chiara)
+    await meet(chiara, bruno)
+    await until_members(chiara)
+    assert not await chiara.env.store.read(chiara.daemon.network.seats._due)
+    await office.stop(bruno)
+    assert not (await circles(chiara).join("aero")).joined
+    await office.start(bruno)
+    await meet(chiara, bruno)
+    await until_members(bruno, anna, bruno, chiara)

@@ -14,7 +14,7 @@ from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.social.people.service import People
-from pknd.social.trust.seats import change_seat, is_leaving
+from pknd.social.trust.seats import change_seat, is_leaving, is_returning
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.invitations import saved_invitations
@@ -87,7 +87,7 @@ class SeatRequests:
             (circle, choices[audience])
             for audience, circle in known_circles(db).items()
             if audience in choices
-            and (me not in circle.people if choices[audience] else is_leaving(db, me, circle))
+            and (is_returning if choices[audience] else is_leaving)(db, me, circle)
             and all(one.pin != pin_of(one.secret, audience) for one in links)
         ]
 

@@ -45,7 +45,7 @@ from pknd.social.trust.continuations import offers
 from pknd.social.trust.departures import write_departure, writing_key
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.named_circles import next_number, write_roster
-from pknd.social.trust.seats import is_leaving, note_leaving, open_links
+from pknd.social.trust.seats import is_leaving, note_joining, note_leaving, open_links
 from pknd.social.trust.team_rosters import outdated
 from pknd.social.trust.team_writer import TeamWriter
 from pknd.social.trust.view import PeopleView
@@ -320,7 +320,7 @@ class NamedCircles:
         view = self._people.view
         known = view.offered if circles_called(view.offered, view, ref) else view.circles
         circle = find_circle(view, ref, known)
-        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=True))
+        await self._env.store.write(lambda db: note_joining(db, view.me, circle))
         await self._people.circles_changed(())
         joined = await self._present(circle)
         if view.me in circle.admins:

@@ -144,17 +144,38 @@ def note_leaving(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> Non
     """Note that the user gives up the seats that they have now. A later one is an offer to come back."""
     choose_circle(db, circle.id, is_in=False)
     if isinstance(circle, Team):
-        put_setting(
-            db, f"leaving:{circle.id}", b" ".join(seat.id.hex().encode() for seat, _ in circle.log.seats(me))
-        )
+        _give_up_seats(db, me, circle)
+
+
+def note_joining(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> None:
+    """Note that the user wants to be in a circle, and whether they know that they are out."""
+    choose_circle(db, circle.id, is_in=True)
+    if isinstance(circle, Team) and me not in circle.people:
+        _give_up_seats(db, me, circle)
+
+
+def is_returning(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
+    """Tell whether a user who chose to be in has yet to ask an admin. A restored choice may be too old."""
+    seats = circle.log.all_seats(me) if isinstance(circle, Team) else []
+    return me not in circle.people and all(seat.id.hex() in _given_up(db, circle) for seat, _ in seats)
 
 
 def is_leaving(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     """Tell whether a user who chose to be out has yet to tell an admin."""
     if not isinstance(circle, Team):
         return me in circle.members
-    given_up = (get_setting(db, f"leaving:{circle.id}") or b"").decode().split()
+    given_up = _given_up(db, circle)
     return any(seat.id.hex() in given_up or not circle.log.removals(me) for seat, _ in circle.log.seats(me))
+
+
+def _give_up_seats(db: sqlite3.Connection, me: AuthorId, team: Team) -> None:
+    put_setting(
+        db, f"leaving:{team.id}", " ".join(one.id.hex() for one, _ in team.log.all_seats(me)).encode()
+    )
+
+
+def _given_up(db: sqlite3.Connection, circle: AnyCircle) -> list[str]:
+    return (get_setting(db, f"leaving:{circle.id}") or b"").decode().split()
 
 
 def _readmit(db: sqlite3.Connection, env: Environment, circle: AnyCircle, person: AuthorId) -> Decision:

@@ -210,7 +210,7 @@ def _circles(db: sqlite3.Connection, me: AuthorId) -> tuple[dict[str, AnyCircle]
     for name, circle in known_circles(db).items():
         if me in circle.people:
             (mine if is_in(db, me, circle) else offered)[name] = circle
-        elif choices.get(name) is False:
+        elif choices.get(name) is False or (isinstance(circle, Team) and me in circle.leavers):
             # An admin has taken the user out at their wish, and may let them come back.
             offered[name] = circle
     return mine, offered
