@@ -15,7 +15,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
-from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED
+from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED, NO_ANSWER
 from pknd.network.peers.service import join_address
 from pknd.social.people.circles import shown_circle
 from pknd.social.people.petnames import checked_petname
@@ -80,9 +80,12 @@ class Joins:
                 await attempt.round_over.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CROWD_SECONDS):
-                while not attempt.is_over and _is_in_a_crowd(attempt):
+                is_crowded = _is_in_a_crowd(attempt)
+                while is_crowded and not attempt.is_over:
                     attempt.round_over.clear()
                     await attempt.round_over.wait()
+                    # A try that times out in the crowd looks like one to a machine that is off.
+                    is_crowded = any(one.problem in (*CROWDED, NO_ANSWER) for one in attempt.problems)
         is_foreign = {one.problem for one in attempt.problems} == {ANOTHER_PERSON} and not attempt.admins
         if content.kind is Kind.CIRCLE and is_foreign:
             await self._joining.give_up(attempt.saved.number)

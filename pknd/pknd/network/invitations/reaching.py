@@ -20,6 +20,7 @@ STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
 ENDED_EARLY = "the connection ended too early"
 ANOTHER_PERSON = "the pkn of another person answers: you may be on another network"
+NO_ANSWER = "no answer: the machine is off, or a firewall blocks the port"
 _BUSY = "pknd there is busy with other connections"
 CROWDED = (ENDED_EARLY, _BUSY)
 """Problems that many guests at once cause, and that pass within seconds."""
@@ -27,7 +28,7 @@ _WORDS = {
     RESET: ENDED_EARLY,
     CLOSED: ENDED_EARLY,
     "connection refused": "connection refused: pknd does not run there, or uses another port",
-    "no answer": "no answer: the machine is off, or a firewall blocks the port",
+    "no answer": NO_ANSWER,
 }
 
 
@@ -96,7 +97,7 @@ async def _dial(
         if error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW):
             problem = _BUSY
     except TimeoutError as error:
-        problem = _BUSY if str(error) == SLOW else _WORDS["no answer"]
+        problem = _BUSY if str(error) == SLOW else NO_ANSWER
     except OSError as error:
         problem = _WORDS.get(str(error), str(error))
     else:

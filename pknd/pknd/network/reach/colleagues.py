@@ -17,7 +17,7 @@ from pknd.storage.config.file import ConfigFile
 
 _MOST_TAKEN = 2 * m.MOST_COLLEAGUES
 """Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
-_TURN_SECONDS, _MOST_TURNS = 0.5, 60
+_TURN_SECONDS, _MOST_TURNS = 1.0, 60
 """The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
 
 
