@@ -49,7 +49,9 @@ _PLAN_COLUMNS = 100
 )
 @click.argument("paths", nargs=-1, required=True, type=click.Path())
 @options.audience("Who may read the files; front matter can narrow it.")
-@click.option("--pages", is_flag=True, help="Make new and changed notes pages, which others can edit.")
+@click.option(
+    "--kind", type=click.Choice(["page"]), help="Make new and changed notes pages, which others can edit."
+)
 @click.option("--dry-run", is_flag=True, help="Show what would happen, and change nothing.")
 @click.option("--again", is_flag=True, help="Include files whose items you retracted.")
 @click.option(
@@ -61,7 +63,7 @@ def import_paths(
     app: App,
     paths: tuple[str, ...],
     audience: str | None,
-    pages: bool,
+    kind: str | None,
     dry_run: bool,
     again: bool,
     everything: bool,
@@ -89,7 +91,12 @@ def import_paths(
     """
     absolute = tuple(map(absolute_path, paths))
     request = ImportRequest(
-        absolute, audience, again=again, everything=everything, keep_metadata=keep_metadata, pages=pages
+        absolute,
+        audience,
+        again=again,
+        everything=everything,
+        keep_metadata=keep_metadata,
+        pages=kind == "page",
     )
     asking = not yes and can_ask()
     if everything and not yes and not dry_run:
