@@ -147,3 +147,41 @@ async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
         await write(dario, "Back", "aero")
         await until_titles({"Handbook", "Back"}, anna)
         assert "Handbook" not in titles(dario)
+
+
+async def test_joining_by_the_name_alone_prefers_the_circle_to_a_members_continuation(
+    team: Team, tmp_path: Path
+) -> None:
+    anna, bruno, _, _, _ = team
+    dario = Inside("Dario", tmp_path)
+    async with dario.running() as d:
+        await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),), past=True))
+        await meet(dario, anna)
+        await until("the circle", lambda: bool(d.social.people.view.offered))
+        await until_people(4, bruno)
+        await bruno.daemon.social.circles.continue_("aero", YES)
+        await meet(dario, bruno)
+        await until_offered(dario)
+        shown = await d.social.circles.join("aero")
+        assert (shown.owner.id, shown.joined, len(shown.continuations)) == (key(anna), True, 1)
+
+
+async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
+    team: Team, tmp_path: Path
+) -> None:
+    _, _, chiara, _, annas = team
+    nadia, laptop = Inside("Nadia", tmp_path), another_machine(chiara)
+    await join(laptop, chiara)
+    async with laptop.running():
+        await until_people(3, laptop)
+    await annas.aclose()
+    await chiara.daemon.social.circles.continue_("aero", YES)
+    async with nadia.running() as n:
+        await admit(chiara, nadia)
+        await n.social.circles.continue_("aero", YES)
+        await admit(nadia, chiara)
+        await write(nadia, "Plans", "aero")
+        await until_read(chiara, "Plans")
+        async with laptop.running():
+            await until_read(laptop, "Plans")
+            assert (await aero(laptop)).owner.id == key(nadia)

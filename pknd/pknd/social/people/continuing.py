@@ -128,6 +128,9 @@ def _chosen(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | N
         return offer or (
             None if meant else next(reversed(_called(view, ref, alternatives(db, view.me))), None)
         )
+    # Somebody whom an admin has added means that admin's circle, and may not have seen the offer.
+    if any(one.admins and one.id in view.offered for one in meant):
+        return None
     # The name alone gives no further person what the user writes.
     if offer is not None and all(one.id == offer.id and offer.people <= one.people for one in meant):
         return offer

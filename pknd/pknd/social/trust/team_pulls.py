@@ -81,7 +81,8 @@ def take_pulled(
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
         return False, False
     new = log.changes[len(held.changes) :]
-    if root != followed and not _has_room_beside(db, log, followed):
+    # An own device gives only what the user has chosen, whose founder may be unknown here.
+    if root != followed and peer.author != me and not _has_room_beside(db, log, followed):
         return False, False
     add_changes(db, {one: pulled.changes[one] for one in new}, root=root, now=now)
     for change in new:
