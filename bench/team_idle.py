@@ -15,7 +15,8 @@ from bench.report import Figure
 from tests.support.harness import Node, running, wait_for
 
 MEMBERS, NOTES = 24, 200
-SETTLE_SECONDS, SECONDS = 60.0, 120.0
+SETTLE_SECONDS, MOST_SETTLINGS = 30.0, 20
+SECONDS = 120.0
 """The measured time covers two comparisons on each connection."""
 MEMORY_MIB, CPU_PERCENT = 150.0, 0.3
 
@@ -35,7 +36,7 @@ def run() -> list[Figure]:
             guest.pkn("join", link)
             guest.publish(f"Greetings from {guest.name}", "--to", "aero")
             wait_for(f"{guest.name} to have all texts", partial(_has_texts, guest, count), seconds=120)
-        time.sleep(SETTLE_SECONDS)
+        _wait_until_met(team)
         if not all(_has_texts(member, NOTES + len(guests)) for member in team):
             raise RuntimeError("a member lacks texts")
         before = [cpu_seconds(member) for member in team]
@@ -48,6 +49,16 @@ def run() -> list[Figure]:
         Figure(f"CPU, most of {MEMBERS}", max(used), "%", CPU_PERCENT, samples=used),
         Figure("connections of a member", median(connections), "", samples=connections),
     ]
+
+
+def _wait_until_met(team: list[Node]) -> None:
+    """Wait until no new connections come: new members meet their colleagues one by one."""
+    for _ in range(MOST_SETTLINGS):
+        before = [member.online() for member in team]
+        time.sleep(SETTLE_SECONDS)
+        if before == [member.online() for member in team]:
+            return
+    raise RuntimeError("the connections do not come to rest")
 
 
 def _has_texts(member: Node, count: int) -> bool:

@@ -19,6 +19,8 @@ _MOST_TAKEN = 2 * m.MOST_COLLEAGUES
 """Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
 _TURN_SECONDS, _MOST_TURNS = 1.0, 60
 """The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
+_ENOUGH = 8
+"""With so many connected colleagues the other addresses stay in reserve. Each connection costs idle CPU."""
 
 
 class ColleagueAddresses:
@@ -84,7 +86,7 @@ class ColleagueAddresses:
         """Give the dialer the next named colleague, and return the seconds until another is due."""
         connected = {link.peer.device for link in self._agreed}
         self._waiting = [one for one in self._waiting if one[0].device not in connected]
-        if not self._waiting:
+        if not self._waiting or sum(map(self.shares_with, self._agreed)) >= _ENOUGH:
             self._since = None
             return None
         members = max((len(people) for link in self._agreed for people in self._common(link)), default=1)
