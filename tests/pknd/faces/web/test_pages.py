@@ -255,7 +255,7 @@ async def test_an_invitation_is_made_shown_and_accepted(
     assert status == 200
     assert "Invite Bruno" in page
     assert "<svg" in page
-    found = re.search(r"<code>(PKN\w+)</code>", page)
+    found = re.search(r"<code data-copy>(PKN\w+)</code>", page)
     assert found is not None
     assert "For Bruno" in (await browser.get("/people"))[1]
     status, page = await browser.send("/connect", address=found[1])
