@@ -15,6 +15,7 @@ from tests.support.harness import Node, running
 from tests.support.site import certificate
 
 ON_DEMAND = {
+    *("puremagic", "tomlkit"),
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),
     *(
         "PIL",

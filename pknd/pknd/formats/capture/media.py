@@ -6,8 +6,6 @@ import codecs
 import re
 from pathlib import PurePath
 
-import puremagic
-
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, DOCUMENT_BY_TYPE, suffix_of, text_format
 
 # Enough for every signature, and for telling text from bytes.
@@ -114,6 +112,8 @@ def media_type(head: bytes, name: str, *, whole: bool) -> str:
 
 
 def _by_signature(head: bytes, name: str) -> str:
+    import puremagic
+
     try:
         # The suffix alone: puremagic 2 opens a file of the given name.
         matches = puremagic.magic_string(head, filename=PurePath(name).suffix)

@@ -7,8 +7,6 @@ import os
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 
-import tomlkit
-
 from pkn_protocol.control.status import Setting, Settings, SettingSource
 from pknd.base.disk import (
     replace_file,
@@ -102,6 +100,8 @@ class ConfigFile:
 
 def _rewrite(path: Path, key: str, value: object) -> dict[str, str]:
     """Change one key of the file in place, by a new file and a rename; what the file then gives."""
+    import tomlkit
+
     read_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
     document = tomlkit.parse(path.read_text("utf-8")) if path.exists() else tomlkit.document()
     if value is None:
