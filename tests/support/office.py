@@ -73,6 +73,6 @@ async def until_members(at: Inside, *expected: Inside) -> None:
 
 def can_open(reader: Inside, writer: Inside) -> bool:
     """Tell whether a reader has the key of a writer's last note."""
-    last = "SELECT scope FROM record WHERE kind = 'note' ORDER BY rowid DESC"
-    [tag] = writer.env.store.read_now(lambda db: db.execute(last).fetchone())
+    last = "SELECT scope FROM record WHERE kind = 'note' AND author = ? ORDER BY rowid DESC"
+    [tag] = writer.env.store.read_now(lambda db: db.execute(last, (writer.env.keys.author,)).fetchone())
     return tag in {one.key.tag for one in reader.env.store.read_now(epochs)}
