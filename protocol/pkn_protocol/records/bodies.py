@@ -94,6 +94,10 @@ def _read_item(fields: Fields) -> Item:
         page_sketch=_read_added(fields, "page_sketch", lambda _: True),
         targets=_read_added(fields, "targets", lambda size: size % ENTRY_BYTES == 0),
         handle=_read_added(fields, "handle", lambda size: size == HANDLE_BYTES),
+        path=fields.added("path", Fields.text, limits.PATH_BYTES),
+        was=fields.added("was", Fields.records, limits.EARLIER_ITEMS) or (),
+        mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
+        editors=fields.added("editors", Fields.text, limits.NAME_BYTES),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
@@ -138,11 +142,35 @@ def _write_item(body: Body) -> dict[str, Value]:
         "links": [CidLink(cid) for cid in body.links] or None,
         "targets": body.targets,
         "handle": body.handle,
+        "path": body.path,
+        "was": [CidLink(cid) for cid in body.was] or None,
+        "mentions": list(body.mentions) or None,
+        "editors": body.editors,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,
     }
     return {name: value for name, value in fields.items() if value is not None}
+
+
+def _read_comment(fields: Fields) -> Comment:
+    return Comment(
+        about=fields.record("about"),
+        text=fields.text("text", limits.TEXT_BYTES),
+        mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
+        base=fields.added("base", Fields.records, limits.REPLACES) or (),
+        patch=_read_added(fields, "patch", lambda size: size > 0),
+        mark=fields.added("mark", Fields.text, limits.NAME_BYTES),
+    )
+
+
+def _write_comment(body: Comment) -> dict[str, Value]:
+    return {"about": CidLink(body.about), "text": body.text} | _some(
+        mentions=list(body.mentions) or None,
+        base=[CidLink(cid) for cid in body.base] or None,
+        patch=body.patch,
+        mark=body.mark,
+    )
 
 
 def _read_retraction(fields: Fields) -> Retraction | DeviceRetraction:
@@ -183,7 +211,7 @@ def _some(**fields: Value | None) -> dict[str, Value]:
 
 _READERS: dict[str, Callable[[Fields], Body]] = {
     **dict.fromkeys(ITEM_KINDS, _read_item),
-    "comment": lambda f: Comment(f.record("about"), f.text("text", limits.TEXT_BYTES)),
+    "comment": _read_comment,
     "rating": lambda f: Rating(f.record("about"), f.integer("value", 1, 5)),
     "tagging": lambda f: Tagging(f.record("about"), f.texts("tags", limits.TAGS, limits.TAG_BYTES)),
     "share": lambda f: Share(f.record("about"), f.optional_text("note", limits.TEXT_BYTES) or ""),
@@ -211,7 +239,7 @@ _READERS: dict[str, Callable[[Fields], Body]] = {
 
 _WRITERS: dict[type, Callable[..., dict[str, Value]]] = {
     Item: _write_item,
-    Comment: lambda b: {"about": CidLink(b.about), "text": b.text},
+    Comment: _write_comment,
     Rating: lambda b: {"about": CidLink(b.about), "value": b.value},
     Tagging: lambda b: {"about": CidLink(b.about), "tags": list(b.tags)},
     Share: lambda b: _some(about=CidLink(b.about), note=b.note),

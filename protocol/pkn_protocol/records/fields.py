@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import TypeVar
 
 from pkn_protocol.records.cbor import CidLink, Value
-from pkn_protocol.records.ids import Cid, is_record_cid
+from pkn_protocol.records.ids import AuthorId, Cid, is_record_cid
+
+T = TypeVar("T")
 
 
 class RecordError(ValueError):
@@ -53,6 +56,19 @@ class Fields:
     def take(self, name: str) -> Value | None:
         return self.rest.pop(name, None)
 
+    def added(self, name: str, read: Callable[[Fields, str, int], T], most: int) -> T | None:
+        """Take a field in which earlier programs accept any value. A malformed one stays unknown."""
+        if name not in self.rest:
+            return None
+        value = self.rest[name]
+        try:
+            found = read(self, name, most)
+        except BadField:
+            found = None
+        if not found:
+            self.rest[name] = value
+        return found
+
     def optional_text(self, name: str, most: int, *, least: int = 1) -> str | None:
         value = self.rest.pop(name, None)
         return None if value is None else checked_text(value, name, most, least)
@@ -92,6 +108,9 @@ class Fields:
         if name not in self.rest:
             return ()
         return tuple(checked_record(part, name) for part in self._distinct(name, most))
+
+    def authors(self, name: str, most: int) -> tuple[AuthorId, ...]:
+        return tuple(AuthorId(checked_bytes(part, name, 32, 32)) for part in self._distinct(name, most))
 
     def texts(self, name: str, most: int, most_bytes: int) -> tuple[str, ...]:
         if name not in self.rest:

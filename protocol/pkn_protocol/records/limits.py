@@ -23,6 +23,9 @@ MEDIA_TYPE_BYTES = 255
 URL_BYTES = 2048
 SKETCH_BYTES = 6 * 1024
 """1,024 stems of 24 bits take less than 4 KiB; the rest is room for later analysers."""
+PATH_BYTES = 1024
+EARLIER_ITEMS = 16
+MENTIONS = 32
 LINKS = 64
 REPLACES = 16
 VECTORS = 2

@@ -62,12 +62,26 @@ class Item:
     """The item that each link means; see `pkn_protocol.records.targets`."""
     handle: bytes | None = None
     """The name of this item in the `targets` of records that were signed before it had an id."""
+    path: str | None = None
+    """Its place among the folders of its circle or author."""
+    was: tuple[Cid, ...] = ()
+    """Earlier items of the same author whose place it takes."""
+    mentions: tuple[AuthorId, ...] = ()
+    editors: str | None = None
+    """Whose changes the author takes without a question."""
 
 
 @value_class
 class Comment:
     about: Cid
     text: str
+    mentions: tuple[AuthorId, ...] = ()
+    base: tuple[Cid, ...] = ()
+    """The versions that `patch` or `mark` is about."""
+    patch: bytes | None = None
+    """A suggested change."""
+    mark: str | None = None
+    """A reader's verdict."""
 
 
 @value_class
