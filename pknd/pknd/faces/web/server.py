@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -85,6 +86,7 @@ def application(face: Face, acts: Acts) -> web.Application:
         sources,
     )
     routes = [route for part in faces for route in part.routes()]
+    made.router.add_get("/static/style.css", _style)
     made.add_routes([web.get("/enter/{token}", _enter), web.static("/static", _STATIC)])
     for route in routes:
         # What changes something is finished, even if the browser goes away.
@@ -98,6 +100,15 @@ async def _with_headers(request: web.Request, response: web.StreamResponse) -> N
         response.headers.setdefault(name, value)
     if request.path.startswith("/static/"):
         response.headers["Cache-Control"] = "max-age=3600"
+
+
+async def _style(_: web.Request) -> web.StreamResponse:
+    """All style sheets in the order of their names, so that a view waits for one request."""
+
+    def joined() -> bytes:
+        return b"".join(sheet.read_bytes() for sheet in sorted(_STATIC.glob("styles/*.css")))
+
+    return web.Response(body=await asyncio.to_thread(joined), content_type="text/css", charset="utf-8")
 
 
 async def _enter(request: web.Request) -> web.StreamResponse:
