@@ -28,6 +28,7 @@ from pkn_protocol.records.model import (
     Vector,
     Vouch,
 )
+from pkn_protocol.records.paths import path_problem
 from pkn_protocol.records.signing import SIGNATURE_BYTES
 from pkn_protocol.records.targets import ENTRY_BYTES, HANDLE_BYTES
 
@@ -102,6 +103,11 @@ def _read_item(fields: Fields) -> Item:
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
+
+
+def _read_path(fields: Fields, name: str, most: int) -> str | None:
+    path = fields.text(name, most)
+    return None if path_problem(path) else path
 
 
 def _read_added(fields: Fields, name: str, is_size: Callable[[int], bool]) -> bytes | None:

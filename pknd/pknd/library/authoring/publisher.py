@@ -52,6 +52,7 @@ from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
+from pknd.storage.store.records.lasting import Lasting, lasting_fields
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.social.teams import (
@@ -92,6 +93,10 @@ class Draft:
     """The file from which its links lead, if that is not the item's own."""
     is_attached: bool = False
     """It is a new item, published because a note shows it."""
+    path: str | None = None
+    """Its folder. This and the next two fields stay as the item has them, unless they are given."""
+    was: tuple[Cid, ...] = ()
+    editors: str | None = None
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Return the content for the audience, and the comments that stay home; as `for_others`."""
@@ -218,7 +223,7 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
-        body = self._with_links(self._with_page(body, draft), draft)
+        body = self._with_links(self._with_page(self._with_lasting(body, draft), draft), draft)
         audience = None if epoch is None else draft.audience
         record, wire = self._sign(
             captured.kind.value,
@@ -362,6 +367,13 @@ class Publisher:
             # Its epochs begin when its members change.
             return _circle_key(db, self._people.view, audience, has_left=has_left)
         return known_epoch(db, self._env.keys.author, audience)
+
+    def _with_lasting(self, body: Item, draft: Draft) -> Item:
+        item = draft.item
+        old = Lasting() if item is None else self._env.store.read_now(lambda db: lasting_fields(db, item))
+        return replace(
+            body, path=draft.path or old.path, was=draft.was or old.was, editors=draft.editors or old.editors
+        )
 
     def _with_links(self, body: Item, draft: Draft) -> Item:
         hrefs, item = hrefs_of(draft.captured), draft.item

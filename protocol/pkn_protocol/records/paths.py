@@ -1,0 +1,48 @@
+"""Folder of an item within its collection: "/" is the top, "/policies/travel" lies two levels below it."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+
+from pkn_protocol.records import limits
+
+TOP = "/"
+MOST_LEVELS = 32
+"""Bounds the nesting of trees that a peer can cause."""
+# Controls, line ends, halves of characters, and marks that reverse the text around them.
+UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def names_in(path: str) -> list[str]:
+    """List the folders from the top down to a path."""
+    return [] if path == TOP else path.split("/")[1:]
+
+
+def path_problem(path: str) -> str | None:
+    """Say why a text is no path; None if it is one."""
+    names = names_in(path)
+    if not path.startswith(TOP):
+        return 'it does not begin with "/"'
+    if UNFIT.search(path):
+        return "it has a control character"
+    if "." in names or ".." in names:
+        return '"." and ".." are no names of folders'
+    if not all(name and name == name.strip(" ") for name in names):
+        return "a name is empty, or has a space at its start or end"
+    if len(names) > MOST_LEVELS:
+        return f"it has more than {MOST_LEVELS} levels"
+    if len(path.encode()) > limits.PATH_BYTES:
+        return f"it is longer than {limits.PATH_BYTES} bytes"
+    return None
+
+
+def typed_path(typed: str) -> str:
+    """Spell a folder as records do. The result may still have a `path_problem`."""
+    names = (name.strip() for name in re.split(r"[/\\]", unicodedata.normalize("NFC", typed)))
+    return TOP + "/".join(filter(None, names))
+
+
+def is_within(path: str, folder: str) -> bool:
+    """Tell whether a path is a folder, or lies below it."""
+    return folder in (TOP, path) or path.startswith(folder + "/")
