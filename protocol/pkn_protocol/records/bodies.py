@@ -95,7 +95,7 @@ def _read_item(fields: Fields) -> Item:
         page_sketch=_read_added(fields, "page_sketch", lambda _: True),
         targets=_read_added(fields, "targets", lambda size: size % ENTRY_BYTES == 0),
         handle=_read_added(fields, "handle", lambda size: size == HANDLE_BYTES),
-        path=fields.added("path", Fields.text, limits.PATH_BYTES),
+        path=fields.added("path", _read_path, limits.PATH_BYTES),
         was=fields.added("was", Fields.records, limits.EARLIER_ITEMS) or (),
         mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
         editors=fields.added("editors", Fields.text, limits.NAME_BYTES),
