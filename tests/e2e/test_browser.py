@@ -67,8 +67,9 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         page.get_by_label("Your comment").fill("They were late today.")
         page.get_by_role("button", name="Comment", exact=True).click()
         expect(page.locator(".said")).to_have_text("They were late today.")
+        page.get_by_text("Was it useful?").click()
         page.get_by_role("button", name="Very").click()
-        expect(page.get_by_role("button", name="Very")).to_have_attribute("aria-pressed", "true")
+        expect(page.get_by_text("You found it very useful")).to_be_visible()
 
         wait_for("the rating to come", lambda: "rating" in [one["remark"] for one in news_of(anna)])
         page = hers.page
@@ -178,10 +179,10 @@ def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> N
     wait_for("the note to come", lambda: "Dunes" in anna.titles("dunes"))
     with closing(Visit(chromium, anna)) as visit:
         visit.page.goto(f"{visit.page.url}items/{shared}")
-        visit.page.get_by_text("Pass it on").first.click()
+        visit.page.get_by_text("Share", exact=True).first.click()
         visit.page.get_by_label("A word with it").fill("Read this before winter")
-        visit.page.get_by_role("button", name="Pass it on").click()
-        expect(visit.page.get_by_text("You passed it on: “Read this before winter”.")).to_be_visible()
+        visit.page.get_by_role("button", name="Share").click()
+        expect(visit.page.get_by_text("You shared it: “Read this before winter”.")).to_be_visible()
 
 
 @pytest.mark.timeout(300)

@@ -122,7 +122,7 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Nod
         wait_for("the public item to come to both", lambda: bruno.titles("marker", "--local") != [])
         remarks = "SELECT id FROM record WHERE kind IN ('comment', 'rating', 'share') ORDER BY id"
         before = bruno.asked_of_disk(remarks)
-        with pytest.raises(CommandFailed, match="sealed for its author's readers"):
+        with pytest.raises(CommandFailed, match="only for its author's readers"):
             bruno.pkn("share", item)
         for words, why in (
             (("comment", marker, "x" * 9000), "may have 8192"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime, timedelta
 
 from pkn_protocol import amounts
@@ -20,11 +21,23 @@ KINDS = {
     "note": "note",
     "page": "page",
     "question": "question",
-    "bookmark": "web address",
+    "bookmark": "bookmark",
     "file": "file",
 }
 STRANGER = 3
 """How far a name stands from the text: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
+_USUAL = {
+    "retract": "delete",
+    "retracted": "deleted",
+    "retraction": "deletion",
+    "take them back": "delete them",
+    "cutting": "copy",
+}
+"""The web's words for those that come from the names of commands."""
+# Titles, names, commands and paths are passed over.
+_COMMAND_WORD = re.compile(
+    rf"""(?<!\w)'[^']*'|"[^"]*"|“[^”]*”|`[^`]*`|(?<!\S)({"|".join(_USUAL)})(?=[,;:]?(?:\s|$))"""
+)
 
 
 @value_class
@@ -110,6 +123,12 @@ def day(time_ms: int) -> str:
     except (OverflowError, OSError, ValueError):
         return "some day"
     return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"
+
+
+def sentence(message: str) -> str:
+    """Turn a message of the daemon into a sentence with the web's usual words."""
+    text = _COMMAND_WORD.sub(lambda found: _USUAL.get(found[1], found[0]), message)
+    return text[:1].upper() + text[1:] + ("" if text[-1:] in ".?!" else ".")
 
 
 def listed(words: list[str]) -> str:

@@ -94,8 +94,8 @@ def _readers(
     if not is_own and widens(most, audience):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"the item is sealed, and a {audience} cutting would show its author's words to others",
+            f"the item is not public, and a {audience} cutting would show its author's words to others",
             f"a {most} cutting is possible",
         )
-    note = "the item is sealed, so the cutting is private: its author chose who reads these words"
+    note = "the item is not public, so the cutting is private: its author chose who reads these words"
     return audience, (note,) if most == PRIVATE and record.author != me else ()

@@ -175,7 +175,7 @@ class Remarks:
         if widens(held.record.audience or PUBLIC, PUBLIC):
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{_called(held)} is sealed for its author's readers, so it cannot be shared",
+                f"{_called(held)} is only for its author's readers, so it cannot be shared",
                 "ask its author to publish it",
             )
         if held.record.author == self._env.keys.author:

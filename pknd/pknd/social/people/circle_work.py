@@ -77,7 +77,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         # A stranger must not raise an alert by inventing a circle.
         if offer.id in view.circles or offer.owner in view.trusted:
             name, claimed = view.name(offer.owner)
-            who = f"“{name}” (a claimed name)" if claimed else name
+            who = f"“{name}” (as they call themselves)" if claimed else name
             text = f"{who} continues {offer.name} as its admin, and asks you to come along"
             alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
     return alerts

@@ -187,7 +187,7 @@ async def test_a_cutting_names_its_original(anna: Inside, browser: Browser) -> N
     _, page = await browser.send(
         f"/items/{item}/cut", title="Where stall starts", text="It starts at the tail."
     )
-    assert "A cutting of" in page
+    assert "A copy of" in page
     assert "Where stall starts" in (await browser.get(f"/items/{item}"))[1]
 
 

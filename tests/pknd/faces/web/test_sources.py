@@ -37,7 +37,7 @@ async def test_a_podcast_is_followed_played_and_left(anna: Inside, browser: Brow
         assert "with 1 entry" in (await browser.send("/feeds", do="add", address=site.url("/")))[1]
         [one] = (await anna.daemon.library.items.listed(ListFilter())).items
         _, page = await browser.get(f"/items/{one.item}")
-        assert "Download the recording" in page and "Pass it on" in page
+        assert "Download the recording" in page and ">Share<" in page
         assert "<audio" in (await browser.send(f"/items/{one.item}/download"))[1]
         site.answers.clear()
         assert "404" in (await browser.send("/feeds", do="refresh"))[1]
