@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hmac
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from hashlib import blake2b
 from typing import Any
 
@@ -22,6 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.services import Services
 from pknd.faces.web.advice import way_on
 from pknd.faces.web.gate import Gate
+from pknd.faces.web.pending import PendingFiles
 from pknd.faces.web.words import (
     AUDIENCES,
     KINDS,
@@ -125,6 +126,8 @@ class Face:
         self.commits = commits
         self.port = 0
         self.renderer = Renderer()
+        self.pending = PendingFiles()
+        self._saved: dict[str, dict[str, Any]] = {}
         self._near: tuple[int, Near] | None = None
         self._templates = Environment(
             loader=PackageLoader("pknd.faces.web"),
@@ -176,6 +179,8 @@ class Face:
 
     def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
         """Render a template as the answer."""
+        if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
+            context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
         text = self._templates.get_template(template).render(
             here=request.path,
             admitted=COOKIE in request,
@@ -183,6 +188,13 @@ class Face:
             **context,
         )
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
+
+    def saved(
+        self, request: web.Request, address: str, warnings: Sequence[str], *, draft: str = ""
+    ) -> web.Response:
+        """Go to an address. That page shows the warnings once, and lets the browser forget its `draft`."""
+        self._saved[request[COOKIE]] = {"warnings": warnings, "draft": draft}
+        return go_to(address)
 
     def stranger(self, request: web.Request) -> web.Response:
         """For a browser that was not let in."""

@@ -96,6 +96,7 @@ class WebPage:
                 await self._acts.close()
                 await runner.cleanup()
                 await face.renderer.close()
+                await asyncio.to_thread(face.pending.close)
 
     async def shut(self) -> None:
         """End the page, and forget every browser."""

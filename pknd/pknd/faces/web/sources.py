@@ -19,8 +19,8 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
+from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.writing import typed_tags
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]

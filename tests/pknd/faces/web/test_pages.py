@@ -334,7 +334,7 @@ async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(
         form.add_field("files", photo("PNG"), filename="flock.png")
         async with browser.session.post(f"{browser.address}/write", data=form) as answer:
             pages.append(await answer.text())
-    assert "Add flock.png again." in pages[1]
+    assert '/flock.png" checked' in pages[1]
     # It never went out, so there was nothing to take back.
     assert not await anna.env.store.read(lambda db: db.execute("SELECT 1 FROM retracted").fetchall())
     [picture] = re.findall(r'<img src="(/items/\w+)/content"', pages[0])

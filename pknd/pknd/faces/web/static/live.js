@@ -79,7 +79,7 @@ if (sheet && shown) {
   let asked = 0;
   const show = async () => {
     const mine = ++asked;
-    const answer = await fetch("/preview", { method: "POST", body: new URLSearchParams({ token, base, text: sheet.value }) });
+    const answer = await fetch("/preview", { method: "POST", body: new URLSearchParams({ token, base, text: sheet.value, attached: [...(files?.files || [])].map((one) => one.name).join("\n") }) });
     if (!answer.ok || mine !== asked) return;
     const page = document.createElement("template"); // nothing in it is loaded yet
     page.innerHTML = await answer.text();

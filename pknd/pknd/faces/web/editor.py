@@ -1,0 +1,119 @@
+"""The form of the editor that Write, Edit, Join and Suggest share. Their templates extend editor.html."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any
+
+from aiohttp import web
+from multidict import MultiMapping
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail, PublishRequest
+from pknd.base.errors import DomainError
+from pknd.base.services import Upload
+from pknd.faces.control.replies import explained
+from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.pending import PendingFile
+from pknd.faces.web.preview import preview_of
+from pknd.faces.web.words import listed
+from pknd.library.authoring.uploads import embedded, hidden_names, with_ids
+from pknd.social.trust.circles import PRIVATE
+
+
+class Sheet:
+    """A form of the editor as it was sent. `values` has all its texts, and fills a form that comes back."""
+
+    def __init__(self, face: Face, fields: MultiMapping[Any]) -> None:
+        self._face = face
+        self.fields = fields
+        self.values = {name: field(fields, name) for name in fields}
+        self.text = field(fields, "text")
+        self.title = " ".join(field(fields, "title").split())
+        self.tags = typed_tags(field(fields, "tags"))
+        self.files: list[PendingFile] = []
+        self._uploads: list[Upload] = []
+
+    def receive_files(self) -> None:
+        """Gather the files that waited and the new ones; blocking."""
+        pending, missing = self._face.pending, []
+        for kept in dict.fromkeys(map(str, self.fields.getall("kept", []))):
+            key, _, name = kept.partition("/")
+            if (file := pending.get(key)) is not None and file.path.exists():
+                self.files.append(file)
+            else:
+                missing.append(name)
+        for sent in self.fields.getall("files", []):
+            if isinstance(sent, web.FileField) and sent.filename:
+                self.files.append(pending.add(sent.filename, sent.file, {one.name for one in self.files}))
+        if missing:
+            raise DomainError(
+                ErrorCode.CONFLICT, f"The form has waited too long. Attach {listed(missing)} again."
+            )
+
+    async def attach(self, audience: str | None) -> str:
+        """Sign the files for an audience, and return the text with their ids.
+
+        A file that the text does not name comes last. Nothing is stored until the text is accepted.
+        """
+        if not self.files:
+            return self.text
+        if audience is None:
+            raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
+        hidden, items = await asyncio.to_thread(hidden_names, self.text), {}
+        for file in self.files:
+            wanted = PublishRequest(
+                path=str(file.path),
+                audience=PRIVATE if file.name in hidden else audience,
+                widen=bool(self.values.get("widen")),
+            )
+            self._uploads.append(await self._face.services.items.upload(wanted))
+            items[file.name] = self._uploads[-1].item
+        text = await asyncio.to_thread(with_ids, self.text, items)
+        for name, item in items.items():
+            if item not in text:
+                text = f"{text.rstrip()}\n\n{embedded(name, item)}\n".lstrip("\n")
+        return text
+
+    async def publish_files(self) -> None:
+        for upload in self._uploads:
+            await upload.publish()
+        await asyncio.to_thread(self._face.pending.remove, self.files)
+
+
+Save = Callable[[Sheet], Awaitable[tuple[str, Sequence[str]]]]
+"""Writes what a form holds. Returns the address to go to, and warnings to show there."""
+
+
+async def submitted(request: web.Request, save: Save, template: str, **context: Any) -> web.StreamResponse:
+    """Save a form. For a preview, or when it is refused, it comes back with all its texts and files."""
+    face, status = request.app[FACE], 200
+    sheet = Sheet(face, await face.form(request))
+    try:
+        await asyncio.to_thread(sheet.receive_files)
+        if "preview" in sheet.values:
+            context["preview"] = await preview_of(face, sheet.values, sheet.files)
+        else:
+            address, warnings = await save(sheet)
+            await sheet.publish_files()
+            return face.saved(request, address, warnings, draft=sheet.values.get("draft", ""))
+    except (DomainError, OSError) as error:
+        context["refusal"], status = explained(error, request), 422
+    return face.page(request, template, status=status, values=sheet.values, kept=sheet.files, **context)
+
+
+def values_of(item: ItemDetail) -> Mapping[str, str]:
+    """Fill the editor with an item."""
+    return {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": item.id}
+
+
+def audience_of_files(item: ItemDetail) -> str | None:
+    """Name the audience for a new file in a text. None: it shows no files, or its readers are unknown."""
+    is_own = all(one.own for one in item.contributors)
+    is_known = is_own or item.audience not in ("trusted", "me")
+    return item.audience if item.media_type == "text/markdown" and is_known else None
+
+
+def typed_tags(typed: str) -> tuple[str, ...]:
+    return tuple(tag for part in typed.split(",") if (tag := part.strip().lstrip("#")))

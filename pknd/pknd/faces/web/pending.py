@@ -1,0 +1,91 @@
+"""Files of an editor's form that are not published yet.
+
+A browser does not fill a file field again. So the files of a refused or previewed form wait here, and the
+form names them by their keys.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+from collections.abc import Collection
+from pathlib import Path, PurePosixPath, PureWindowsPath
+from shutil import copyfileobj, rmtree
+from tempfile import TemporaryDirectory
+from threading import Lock
+from typing import IO
+
+from pkn_protocol.control.items import MOST_COPIED_BYTES
+from pkn_protocol.values import value_class
+
+_MOST_BYTES = 4 * MOST_COPIED_BYTES
+"""Four full forms. Beyond that the oldest files go, and their form asks for them again."""
+_MOST_FILES = 2000
+_STEM_BYTES, _SUFFIX_CHARS = 160, 16
+"""Of a name that every file system takes."""
+_FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
+
+
+@value_class
+class PendingFile:
+    """A waiting file; the text calls it `name`."""
+
+    key: str
+    name: str
+    path: Path
+    size: int
+
+
+class PendingFiles:
+    """The waiting files, in a temporary folder. All methods but `get` block."""
+
+    def __init__(self) -> None:
+        self._folder: TemporaryDirectory[str] | None = None
+        self._files: dict[str, PendingFile] = {}
+        self._lock = Lock()
+
+    def get(self, key: str) -> PendingFile | None:
+        return self._files.get(key)
+
+    def add(self, given_name: str, content: IO[bytes], taken: Collection[str]) -> PendingFile:
+        """Keep a file, under a name that is not `taken`."""
+        key, name = secrets.token_hex(8), _unique(PureWindowsPath(given_name).name or "file", taken)
+        with self._lock:
+            # The system may have swept the folder of a daemon that runs for weeks.
+            if self._folder is None or not Path(self._folder.name).is_dir():
+                self._folder = TemporaryDirectory(prefix="pkn-upload-", ignore_cleanup_errors=True)
+            path = Path(self._folder.name, key, _on_disk(name))
+            path.parent.mkdir()
+            with path.open("wb") as target:
+                copyfileobj(content, target)
+                file = self._files[key] = PendingFile(key, name, path, target.tell())
+            held = self._files.values()
+            while len(held) > _MOST_FILES or sum(one.size for one in held) > _MOST_BYTES:
+                self._remove(next(iter(held)))
+        return file
+
+    def remove(self, files: Collection[PendingFile]) -> None:
+        with self._lock:
+            for file in files:
+                self._remove(file)
+
+    def close(self) -> None:
+        if self._folder is not None:
+            self._folder.cleanup()
+
+    def _remove(self, file: PendingFile) -> None:
+        self._files.pop(file.key, None)
+        rmtree(file.path.parent, ignore_errors=True)
+
+
+def _unique(name: str, taken: Collection[str]) -> str:
+    first, number = PurePosixPath(name), 1
+    while name in taken:
+        number += 1
+        name = f"{first.stem}-{number}{first.suffix}"
+    return name
+
+
+def _on_disk(name: str) -> str:
+    safe = PurePosixPath(_FORBIDDEN.sub("_", name).rstrip(". ") or "file")
+    return safe.stem.encode()[:_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_SUFFIX_CHARS]

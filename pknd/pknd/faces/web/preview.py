@@ -1,0 +1,70 @@
+"""The editor's preview: a text as its readers will see it, with warnings for the writer."""
+
+from __future__ import annotations
+
+import asyncio
+import mimetypes
+from collections.abc import Mapping, Sequence
+from urllib.parse import quote, unquote
+
+from aiohttp import web
+from markupsafe import Markup
+
+from pkn_protocol.values import value_class
+from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.pending import PendingFile
+from pknd.formats.capture.comments import without_comments
+from pknd.formats.html.renderer import as_written
+from pknd.formats.html.texts import cleaned
+from pknd.library.items.links import PICTURES, Links
+
+
+@value_class
+class Preview:
+    text: Markup
+    warnings: Sequence[str]
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.post("/preview", _preview), web.get("/pending/{key}/content", _pending)]
+
+
+async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:
+    """Render the text of a form. The lines of `attached` name the files that only the browser has."""
+    ref = values.get("item") or values.get("base")
+    item = await face.services.items.show(ref, fetch=False, timeout_s=0) if ref else None
+    media_type = (item and item.media_type) or "text/markdown"
+    text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
+    if media_type == "text/markdown":
+        page = await face.renderer.markdown(text, values.get("title", ""))
+    else:
+        page = text if media_type == "text/html" else as_written(text)
+    links = Links((), {}) if item is None else Links(item.linked, item.targets)
+    warnings: list[str] = []
+    pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
+    pending |= {file.name: file.key for file in files}
+
+    def find(href: str) -> str | None:
+        key = pending.get(unquote(href.strip("[]").partition("|")[0]))
+        return links.find(href) if key is None else f"/pending/{key}"
+
+    return Preview(await asyncio.to_thread(lambda: cleaned(links.in_place(page), find)), warnings)
+
+
+async def _preview(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    kept = (face.pending.get(str(one).partition("/")[0]) for one in fields.getall("kept", []))
+    preview = await preview_of(face, {name: field(fields, name) for name in fields}, [*filter(None, kept)])
+    return face.page(request, "editor/preview.html", preview=preview)
+
+
+async def _pending(request: web.Request) -> web.StreamResponse:
+    """Send a picture that waits for its form."""
+    file = request.app[FACE].pending.get(request.match_info["key"])
+    if file is None or (media_type := mimetypes.guess_type(file.path.name)[0] or "") not in PICTURES:
+        raise web.HTTPNotFound
+    policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+    return web.FileResponse(
+        file.path, headers={"Content-Type": media_type, "Content-Security-Policy": policy}
+    )

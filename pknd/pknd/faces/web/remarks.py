@@ -1,0 +1,90 @@
+"""Forms below an item: comments, ratings, tags, sharing and deleting."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
+from pknd.base.errors import DomainError
+from pknd.faces.web.editor import typed_tags
+from pknd.faces.web.face import FACE, Face, field, go_to
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/items/{item}/comments", _about(_comment)),
+        web.post("/items/{item}/rating", _about(_rate)),
+        web.post("/items/{item}/tags", _about(_tag)),
+        web.post("/items/{item}/share", _share),
+        web.post("/items/{item}/retract", _retract),
+    ]
+
+
+Act = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
+
+
+def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+    """A form about an item: does what it says, and goes back to that part of the item's page."""
+
+    async def handle(request: web.Request) -> web.StreamResponse:
+        face, ref = request.app[FACE], request.match_info["item"]
+        part = await act(face, ref, await face.form(request))
+        return go_to(f"/items/{ref}#{part}")
+
+    return handle
+
+
+async def _comment(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    if edited := field(fields, "edit"):
+        await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
+        return f"c-{edited}"
+    request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
+    written = await face.services.remarks.comment(ref, request)
+    return f"c-{written.id}"
+
+
+async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    value = field(fields, "value")
+    if value not in {"", "1", "2", "3", "4", "5"}:
+        raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
+    await face.services.remarks.rate(ref, int(value) if value else None)
+    return "useful"
+
+
+async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    remove = field(fields, "remove")
+    request = TagRequest(add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else ())
+    await face.services.remarks.tag(ref, request)
+    return "tags"
+
+
+async def _share(sent: web.Request) -> web.StreamResponse:
+    face, ref = sent.app[FACE], sent.match_info["item"]
+    fields = await face.form(sent)
+    request = ShareRequest(audience=field(fields, "to") or "trusted", note=field(fields, "note").strip())
+    shared = await face.services.remarks.share(ref, request)
+    # An entry of a feed has become an item of its own.
+    return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
+
+
+async def _retract(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    if field(fields, "sure") != "yes":
+        raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
+    done = await face.services.items.retract(
+        request.match_info["item"], archive=field(fields, "erase") != "yes"
+    )
+    if done.archived:
+        return go_to(f"/items/{done.id}")
+    back = field(fields, "back")
+    onward = f"/items/{back}#comments" if back else "/"
+    if done.former_readers:
+        return face.page(request, "retracted.html", readers=done.former_readers, onward=onward)
+    return go_to(onward)
