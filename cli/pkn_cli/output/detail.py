@@ -86,7 +86,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
     heads = ", ".join(map(item_ref, item.heads))
     if item.heads and item.id not in item.heads:
         yield from _wrapped(f"this is an earlier version; the current one is {heads}")
-    elif len(item.heads) > 1:
+    elif len(item.heads) > max(len(item.shown), 1):
         yield from _wrapped(
             f"{len(item.heads)} current versions: {heads}; to combine them: pkn merge {item_ref(item.item)}"
         )

@@ -61,6 +61,8 @@ class EditRequest:
     kind: Kind | None = None
     base: str | None = None
     restore: bool = False
+    shown: tuple[str, ...] = ()
+    """As `base`, from the item's `shown`. Changes since then are merged in, unless they conflict."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -279,6 +281,8 @@ class ItemDetail:
     targets: dict[str, str] = field(default_factory=dict)
     joint: bool = False
     """The user began this page of a circle, and others wrote on it."""
+    shown: tuple[str, ...] = ()
+    """The versions that `text` stands for: all `heads` if their changes fit together, else `id` alone."""
 
 
 @dataclass(frozen=True, slots=True)

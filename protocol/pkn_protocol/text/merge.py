@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from typing import TypeVar
 
 from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
-from pkn_protocol.text.matching import lines_of
+from pkn_protocol.text.matching import TooDifferent, lines_of
+from pkn_protocol.text.neighbours import merge_neighbours
 from pkn_protocol.values import value_class
 
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
@@ -48,6 +49,15 @@ def merge_texts(
         else:
             lines += part
     return MergedText("\n".join(lines), conflicts)
+
+
+def merge_cleanly(base: str, one: str, other: str) -> str | None:
+    """Merge two texts; None if they conflict, or are too different to compare."""
+    try:
+        merged = merge_texts(base, one, other)
+    except TooDifferent:
+        return None
+    return None if merged.conflicts else merged.text
 
 
 def merge_bases(base: str | None, one: str, other: str) -> str:
@@ -89,7 +99,7 @@ def _parts(base: str | None, one: str, other: str) -> Iterator[Sequence[str] | C
     for chunk in diff3([] if base is None else lines_of(base), a, b):
         if not isinstance(chunk, Conflict):
             yield chunk
-        elif base is not None and (joined := _by_sentences(chunk)) is not None:
+        elif base is not None and (joined := _by_sentences(chunk) or merge_neighbours(chunk)) is not None:
             yield joined
         else:
             yield from narrowed(chunk)

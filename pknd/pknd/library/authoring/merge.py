@@ -18,12 +18,13 @@ from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.links import links_of
 from pknd.formats.capture.markdown import heading_of
 from pknd.library.authoring.edit import origin_of
+from pknd.library.authoring.joined import common_base
 from pknd.library.authoring.publisher import Draft
 from pknd.library.authoring.references import find_item, version_numbers
 from pknd.library.authoring.successors import check_may_continue, kind_after, replaced_by
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import Held, versions
 
 _MARKDOWN = "text/markdown"
 
@@ -110,7 +111,7 @@ def merged_draft(
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record
-    base = _base_of(db, merging.ancestry, own)
+    base = common_base(db, merging.ancestry, own)
     merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
     notes: tuple[str, ...] = ()
     if all(
@@ -152,14 +153,6 @@ def _written_from(held: Held) -> tuple[Cid, ...]:
     body = held.record.body
     origin = body.derived_from if isinstance(body, Item) else None
     return held.record.replaces if origin is None else (*held.record.replaces, origin)
-
-
-def _base_of(db: sqlite3.Connection, ancestry: Ancestry[Cid], own: Sequence[Held]) -> Item | None:
-    """The nearest version that all were written from; None where there are several, or it is missing."""
-    shared = set.intersection(*(ancestry.upto([one.record.id]) for one in own))
-    nearest = ancestry.newest(shared)
-    held = get(db, nearest[0]) if len(nearest) == 1 else None
-    return held.record.body if held is not None and isinstance(held.record.body, Item) else None
 
 
 def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:

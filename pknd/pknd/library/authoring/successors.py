@@ -16,8 +16,10 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
+from pknd.library.authoring.joined import join
 from pknd.library.authoring.references import find_item, version_numbers
 from pknd.social.trust.circles import PRIVATE
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.owners import owner_of
 
@@ -43,13 +45,10 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
     found = versions(db, held.record.item_id)
     heads = [one.record.id for one in found if one.head]
     kind = kind_after(db, held)
-    if request.base is not None:
-        base = next((one for one in found if cid_text(one.record.id) == request.base), None)
-        if base is None or not isinstance(base.record.body, Item):
-            raise DomainError(
-                ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit the item again"
-            )
-        held, item, heads = base, base.record.body, [base.record.id]
+    if named := request.shown or (() if request.base is None else (request.base,)):
+        bases = named_versions(db, held.record.item_id, named)
+        held, heads = bases[0], [one.record.id for one in bases]
+        item = check_may_continue(db, held, me)
     elif request == EditRequest(restore=True) and _says_the_same(found, item):
         raise DomainError(
             ErrorCode.CONFLICT,
@@ -63,6 +62,20 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
     return Continued(
         held, item, replaced_by(found, heads or [held.record.id]), ItemKind(request.kind or kind)
     )
+
+
+def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[Held]:
+    """Find the versions that an edit was made from, newest first.
+
+    Raises:
+        DomainError: one of them is not held.
+    """
+    found = [one for one in versions(db, item) if cid_text(one.record.id) in ids]
+    if len(found) < len(set(ids)):
+        raise DomainError(
+            ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit the item again"
+        )
+    return found
 
 
 def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
@@ -132,13 +145,15 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     return tuple(ordered)[:REPLACES]
 
 
-def note_on_others(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Tell that an item has several current versions."""
-    heads = [one.record.id for one in versions(db, written.item_id) if one.head]
-    if len(heads) < 2:
+def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
+    """Tell that an item has several current versions that do not read as one."""
+    heads = [one for one in versions(db, written.item_id) if one.head]
+    if len(heads) < 2 or join(db, files, heads) is not None:
         return ()
     step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(written.item_id)})
-    behind = "" if heads[0] == written.id else ", and readers see another one first: it is dated later"
+    behind = (
+        "" if heads[0].record.id == written.id else ", and readers see another one first: it is dated later"
+    )
     return (Notice(f"it has {len(heads)} current versions now{behind}", step),)
 
 

@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.comments import comments_in, without_comments
 from pknd.library.authoring.hidden import insertions_of, own_text
+from pknd.library.authoring.joined import Joined
 from pknd.library.authoring.references import find_item
 from pknd.library.items.content_reader import ContentReader
 from pknd.storage.store.contents.files import BlockFiles
@@ -20,12 +21,22 @@ from pknd.storage.store.store import Store
 
 
 def with_hidden(
-    db: sqlite3.Connection, files: BlockFiles, held: Held, detail: ItemDetail, me: AuthorId, *, in_text: bool
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    held: Held | Joined,
+    detail: ItemDetail,
+    me: AuthorId,
+    *,
+    in_text: bool,
 ) -> ItemDetail:
     """List the comments of a text. They stand in it only with `in_text`, also those of earlier programs."""
     if detail.text is None:
         return detail
-    whole = own_text(db, files, held, detail.text, me)
+    whole = (
+        held.own_text(db, files, me)
+        if isinstance(held, Joined)
+        else own_text(db, files, held, detail.text, me)
+    )
     return replace(
         detail,
         text=whole if in_text else without_comments(detail.text, detail.media_type),
@@ -42,9 +53,16 @@ async def own_payload(
         return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)
     shared = await contents.payload(ref, timeout_s=timeout_s, saves=True)
     whole = inserted(b"".join([chunk async for chunk in shared.chunks]), insertions)
+    return content_of(whole, shared.media_type, shared.name, first, last)
+
+
+def content_of(
+    whole: bytes, media_type: str, name: str | None, first: int, last: int | None
+) -> PayloadContent:
+    """Make a content of bytes, of which those from `first` on and before `last` are read."""
     first, part = min(first, len(whole)), whole[first:last]
 
     async def chunks() -> AsyncGenerator[bytes, None]:
         yield part
 
-    return replace(shared, size=len(whole), chunks=chunks(), first=first, last=first + len(part))
+    return PayloadContent(media_type, len(whole), name, chunks(), first, first + len(part))

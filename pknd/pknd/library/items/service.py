@@ -41,6 +41,7 @@ from pknd.library.authoring.edit import edited, links_after
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.library.authoring.rebase import rebased
 from pknd.library.authoring.references import find_item, find_record
 from pknd.library.authoring.remarks import Remarks
 from pknd.library.authoring.retract import Retracting
@@ -53,6 +54,7 @@ from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.detail import detail_of
 from pknd.library.items.hidden import own_payload, with_hidden
 from pknd.library.items.history import history_of
+from pknd.library.items.joined import joined_payload, read_joined, with_joined
 from pknd.library.items.media import Media
 from pknd.library.items.remarks import comments_of
 from pknd.library.items.summaries import Holders, summary_of
@@ -160,6 +162,7 @@ class Items:
         named = await store.read(lambda db: find_record(db, ref))
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, request)
+        request = await store.read(lambda db: rebased(db, store.files, ref, request, me))
         going = await store.read(lambda db: continued(db, ref, request, me))
         held, item = going.held, going.item
         if request.path is None and request.text is None and item.payload is not None:
@@ -240,11 +243,14 @@ class Items:
             # The summary is shown even where the content would not fit.
             with contextlib.suppress(DomainError):
                 await self.contents.bring(held, timeout_s)
+        joined = await read_joined(self._env.store, self.contents, ref, timeout_s if fetch else 0)
         view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
 
         def work(db: sqlite3.Connection) -> ItemDetail:
             detail = detail_of(db, files, held, view, holders, now=now)
-            detail = with_hidden(db, files, held, detail, view.me, in_text=hidden)
+            detail = with_hidden(
+                db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
+            )
             path = file_of(db, held.record.item_id)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
@@ -279,6 +285,8 @@ class Items:
         hidden: bool = False,
         saves: bool = False,
     ) -> PayloadContent:
+        if joined := await read_joined(self._env.store, self.contents, ref, timeout_s):
+            return await joined_payload(self._env, joined, first, last, hidden=hidden, saves=saves)
         if hidden:
             return await own_payload(
                 self._env.store, self.contents, ref, timeout_s=timeout_s, first=first, last=last
@@ -314,7 +322,7 @@ class Items:
         """Describe what was written; `notes` are for the user."""
         item = record.body
         if record.item is not None:
-            notes += await self._env.store.read(lambda db: note_on_others(db, record))
+            notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
         audience = record.audience or PUBLIC
         if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
             notes = (*notes, warning)

@@ -65,7 +65,7 @@ async def test_a_change_is_merged_with_what_came_while_the_editor_was_open(tmp_p
         await reaches(ann, bens)
         request = EditRequest(text=TEXT.replace("# Rye", "# Rye bread"), base=page.id)
         edited = await ann.library.items.edit(page.id, request)
-        assert any("2 current versions" in warning for warning in edited.warnings)
+        assert not edited.warnings
         assert set((await seen(ann, page.id)).heads) == {bens.id, edited.id}
 
         merged = await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)
@@ -207,8 +207,7 @@ async def test_a_file_that_changed_does_not_hide_what_others_wrote(tmp_path: Pat
         path.write_text(TEXT.replace("daily", "weekly"))
         again = await ann.library.items.publish(PublishRequest(path=str(path)))
         assert (again.item, again.kind) == (page.id, "page")
-        assert any("2 current versions" in warning for warning in again.warnings)
-        await ann.library.pages.merge(page.id, MergeRequest(), timeout_s=5)
+        await seen(ann, page.id)
         assert (await seen(ann, page.id)).text == TEXT.replace("daily", "weekly").replace("230", "240")
 
 
