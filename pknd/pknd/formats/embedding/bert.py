@@ -1,0 +1,158 @@
+"""The forward pass of a BERT encoder, on weights in the safetensors format.
+
+Activations have a column for each token. The texts of a batch lie side by side, so none is padded.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+from collections.abc import Mapping, Sequence
+from itertools import accumulate, pairwise
+from pathlib import Path
+from typing import Any, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pknd.formats.embedding.models import ModelError
+
+Floats: TypeAlias = NDArray[np.float32]
+_TYPES = {"F32": "<f4", "F16": "<f2"}
+_MOST_HEADER_BYTES = 1024 * 1024
+_CACHED_FLOATS = 32 * 1024
+"""Several passes over an array are made in pieces that stay in the CPU's cache."""
+_GELU = math.sqrt(2 / math.pi)
+
+
+class _Tensors:
+    """An open file of weights. Rows are read on demand, which keeps the vocabulary out of memory."""
+
+    def __init__(self, path: Path) -> None:
+        self._file = path.open("rb", buffering=0)
+        self._stamp = self._stamp_now()
+        length = min(int.from_bytes(self._file.read(8), "little"), _MOST_HEADER_BYTES)
+        header = json.loads(self._file.read(length))
+        self._header = {name.removeprefix("bert."): entry for name, entry in header.items()}
+        self._start = 8 + length
+
+    def whole(self, name: str) -> Floats:
+        shape = self._header[name]["shape"]
+        return self._read(name, 0, math.prod(shape)).reshape(shape[0], -1)
+
+    def rows(self, name: str, numbers: Sequence[int]) -> Floats:
+        if self._stamp_now() != self._stamp:
+            raise ModelError("the model's files have changed")
+        width = self._header[name]["shape"][1]
+        read = {number: self._read(name, number * width, width) for number in set(numbers)}
+        return np.array([read[number] for number in numbers])
+
+    def _read(self, name: str, first: int, count: int) -> Floats:
+        entry = self._header[name]
+        kind = np.dtype(_TYPES[entry["dtype"]])
+        self._file.seek(self._start + entry["data_offsets"][0] + first * kind.itemsize)
+        return np.frombuffer(self._file.read(count * kind.itemsize), kind, count).astype(np.float32)
+
+    def _stamp_now(self) -> tuple[int, int]:
+        found = os.fstat(self._file.fileno())
+        return found.st_size, found.st_mtime_ns
+
+
+class _Linear:
+    def __init__(self, tensors: _Tensors, name: str, scale: float = 1.0) -> None:
+        self._weight = tensors.whole(f"{name}.weight") * np.float32(scale)
+        self._bias = tensors.whole(f"{name}.bias") * np.float32(scale)
+
+    def __call__(self, x: Floats) -> Floats:
+        y = self._weight @ x
+        y += self._bias
+        return y
+
+
+class _Norm:
+    def __init__(self, tensors: _Tensors, name: str, epsilon: float) -> None:
+        self._weight, self._bias = tensors.whole(f"{name}.weight"), tensors.whole(f"{name}.bias")
+        self._mean = np.full(len(self._weight), 1 / len(self._weight), np.float32)
+        self._epsilon = epsilon
+
+    def __call__(self, x: Floats, residual: Floats) -> Floats:
+        x += residual
+        x -= self._mean @ x
+        x *= 1 / np.sqrt(self._mean @ (x * x) + self._epsilon)
+        x *= self._weight
+        x += self._bias
+        return x
+
+
+class _Layer:
+    def __init__(self, tensors: _Tensors, name: str, config: Mapping[str, Any]) -> None:
+        self._heads, epsilon = config["num_attention_heads"], config["layer_norm_eps"]
+        scale = math.sqrt(self._heads / config["hidden_size"])
+        self._query = _Linear(tensors, f"{name}.attention.self.query", scale)
+        self._key = _Linear(tensors, f"{name}.attention.self.key")
+        self._value = _Linear(tensors, f"{name}.attention.self.value")
+        self._mix = _Linear(tensors, f"{name}.attention.output.dense")
+        self._first_norm = _Norm(tensors, f"{name}.attention.output.LayerNorm", epsilon)
+        self._up = _Linear(tensors, f"{name}.intermediate.dense")
+        self._down = _Linear(tensors, f"{name}.output.dense")
+        self._last_norm = _Norm(tensors, f"{name}.output.LayerNorm", epsilon)
+
+    def __call__(self, x: Floats, texts: Sequence[slice]) -> Floats:
+        x = self._first_norm(self._mix(self._attention(x, texts)), x)
+        return self._last_norm(self._down(_gelu(self._up(x))), x)
+
+    def _attention(self, x: Floats, texts: Sequence[slice]) -> Floats:
+        shape = (self._heads, -1, x.shape[1])
+        query, key, value = (linear(x).reshape(shape) for linear in (self._query, self._key, self._value))
+        out = np.empty_like(value)
+        for text in texts:
+            ones = np.ones((1, text.stop - text.start), np.float32)
+            step = max(1, 4 * _CACHED_FLOATS // ones.size**2)
+            for head in range(0, self._heads, step):
+                part = np.s_[head : head + step, :, text]
+                scores = key[part].transpose(0, 2, 1) @ query[part]
+                scores -= scores.max(axis=1, keepdims=True)
+                np.exp(scores, out=scores)
+                np.divide(value[part] @ scores, ones @ scores, out=out[part])
+        return out.reshape(x.shape)
+
+
+def _gelu(x: Floats) -> Floats:
+    """Apply GELU in place, in its form with tanh: NumPy has no erf."""
+    flat = x.reshape(-1)
+    for start in range(0, flat.size, _CACHED_FLOATS):
+        part = flat[start : start + _CACHED_FLOATS]
+        gate = part * part
+        gate *= 0.044715 * _GELU
+        gate += _GELU
+        gate *= part
+        np.tanh(gate, out=gate)
+        part *= 0.5
+        gate *= part
+        part += gate
+    return x
+
+
+class Bert:
+    def __init__(self, weights: Path, config: Mapping[str, Any]) -> None:
+        positions = config.get("position_embedding_type", "absolute")
+        if (config.get("model_type"), config.get("hidden_act"), positions) != ("bert", "gelu", "absolute"):
+            raise ModelError(f"the model in {weights.parent} is no plain BERT model, such as MiniLM")
+        self._tensors = tensors = _Tensors(weights)
+        self._positions = tensors.whole("embeddings.position_embeddings.weight")
+        self._positions += tensors.whole("embeddings.token_type_embeddings.weight")[0]
+        self._norm = _Norm(tensors, "embeddings.LayerNorm", config["layer_norm_eps"])
+        self._layers = [
+            _Layer(tensors, f"encoder.layer.{number}", config)
+            for number in range(config["num_hidden_layers"])
+        ]
+
+    def __call__(self, batch: Sequence[Sequence[int]]) -> list[Floats]:
+        """Return for each text the last layer's vectors of its tokens."""
+        texts = [slice(*ends) for ends in pairwise(accumulate(map(len, batch), initial=0))]
+        words = self._tensors.rows("embeddings.word_embeddings.weight", [one for ids in batch for one in ids])
+        x = self._norm(words.T.copy(), np.concatenate([self._positions[: len(ids)] for ids in batch]).T)
+        for layer in self._layers:
+            x = layer(x, texts)
+        return [x[:, text] for text in texts]

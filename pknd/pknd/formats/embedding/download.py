@@ -1,0 +1,86 @@
+"""The process that downloads a published model into Hugging Face's cache, and checks it."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+
+from huggingface_hub import hf_hub_download
+from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
+from tqdm import tqdm
+
+from pknd.base.worker import Pipes
+from pknd.formats.embedding.models import (
+    CONFIG,
+    FAILED,
+    PROGRESS,
+    PUBLISHED,
+    ModelError,
+    Published,
+    digest_of,
+)
+
+
+def _download(model: Published, pipes: Pipes) -> Path:
+    """Return the model's folder. Files that are there and sound cause no request."""
+
+    class Progress(tqdm):  # type: ignore[misc]
+        def update(self, n: float = 1) -> None:
+            pipes.send(PROGRESS, b"%d" % n)
+
+    def checked(name: str, digest: str) -> Path:
+        for again in (False, True):
+            path = Path(
+                hf_hub_download(
+                    model.repository,
+                    name,
+                    revision=model.revision,
+                    force_download=again,
+                    token=False,
+                    tqdm_class=Progress,
+                )
+            )
+            if digest_of(path) == digest:
+                return path
+        raise ModelError(f"the downloaded {name} is not the file that its makers published")
+
+    folder = {name: checked(name, digest) for name, digest in model.digests.items()}[CONFIG].parent
+    # A killed download leaves its part, and the client never resumes it.
+    for digest in model.digests.values():
+        for part in folder.parents[1].glob(f"blobs/{digest}.*incomplete"):
+            with suppress(OSError):
+                part.unlink()
+    return folder
+
+
+def _reason(error: BaseException) -> str:
+    """Say why a download failed. The client's messages are long, and may hold a proxy's password."""
+    if isinstance(error, ModelError):
+        return str(error)
+    if isinstance(error, ValueError) and error.__cause__ is not None:
+        return "the model is damaged, and cannot be downloaded again now"
+    for one in (error, error.__cause__):
+        if isinstance(one, HfHubHTTPError):
+            return f"Hugging Face answers the download of the model with status {one.response.status_code}"
+    if isinstance(error, OSError) and error.strerror:
+        return f"the model cannot be saved: {error.strerror}"
+    if isinstance(error, LocalEntryNotFoundError):
+        return "the model cannot be downloaded, because Hugging Face is not reachable"
+    return f"the download of the model broke off ({type(error).__name__})"
+
+
+def serve(pipes: Pipes) -> None:
+    def answer(name: bytes) -> bytes:
+        try:
+            return os.fsencode(_download(PUBLISHED[name.decode()], pipes))
+        # The client passes on the errors of the libraries below it.
+        except Exception as error:
+            pipes.send(FAILED, _reason(error).encode())
+            return b""
+
+    pipes.serve(answer)
+
+
+if __name__ == "__main__":
+    serve(Pipes.to_daemon())

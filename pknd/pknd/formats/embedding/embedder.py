@@ -1,0 +1,109 @@
+"""The daemon's side of the processes that download and run a model. All methods block."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.values import value_class
+from pknd.base.worker import Pipes, Worker, WorkerFailed
+from pknd.formats.embedding.models import PROGRESS, ModelError
+
+IDLE_SECONDS = 60.0
+_SECONDS = 120.0
+"""For a request. It needs a tenth of a second, but other programs come first."""
+_DOWNLOAD_SECONDS = 12 * 3600.0
+"""The client itself gives up on a silent server."""
+_MOST_DIMENSIONS = 4096
+_MESSAGE_BYTES = 1000
+_ENVIRONMENT = {
+    **dict.fromkeys(("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "VECLIB_MAXIMUM_THREADS"), "1"),
+    # Otherwise glibc gives the arrays of each layer back to the system, and the next one faults them in.
+    **dict.fromkeys(("MALLOC_MMAP_THRESHOLD_", "MALLOC_TRIM_THRESHOLD_"), str(16 * 1024 * 1024)),
+}
+
+
+@value_class
+class Embedded:
+    """Unit vectors of a text, and of those of its sentences that fitted into the model: at least one."""
+
+    vector: NDArray[np.float32]
+    sentences: NDArray[np.float32]
+
+
+class Embedder:
+    """A model in a process that ends when it is unused. `vocabulary` is known after the first reply."""
+
+    def __init__(self, folder: Path, fingerprint: str) -> None:
+        self.vocabulary = 0
+        self.worker = Worker(
+            "pknd.formats.embedding.process",
+            str(folder),
+            fingerprint,
+            seconds=_SECONDS,
+            idle_seconds=IDLE_SECONDS,
+            environment=_ENVIRONMENT,
+        )
+
+    def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+        """Embed texts, each a title followed by sentences, or raise `ModelError`."""
+        request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
+        try:
+            return self._decoded(self.worker.ask(request, _fail), texts)
+        except WorkerFailed as error:
+            raise ModelError(f"the model's process failed ({error})") from error
+        except ValueError as error:
+            raise ModelError("the model is damaged: its vectors are invalid") from error
+
+    def _decoded(self, reply: bytes, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+        """Read dimensions, size of the vocabulary, each text's number of vectors, and then the vectors."""
+        head = np.frombuffer(reply, "<u4", 2 + len(texts))
+        width, self.vocabulary, *counts = head.tolist()
+        vectors = np.frombuffer(reply, "<f4", offset=head.nbytes).reshape(sum(counts), width)
+        with np.errstate(all="ignore"):
+            vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+        fitting = all(2 <= count <= len(text) for count, text in zip(counts, texts, strict=True))
+        sound = np.isfinite(vectors).all() and vectors.any(axis=1).all()
+        if not (fitting and sound and width <= _MOST_DIMENSIONS):
+            raise ValueError
+        return [Embedded(one[0], one[1:]) for one in np.split(vectors, np.cumsum(counts)[:-1])]
+
+
+class Download:
+    """One download of a published model. `proxy` is the setting of that name."""
+
+    def __init__(self, proxy: str) -> None:
+        self.received = 0
+        # Xet is a second HTTP client, with its own rules for proxies and certificates.
+        added = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
+        if proxy == "off":
+            added["no_proxy"] = "*"
+        elif proxy != "system":
+            added |= dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), proxy)
+        inherited = {name: value for name, value in os.environ.items() if name.lower() not in added}
+        self.worker = Worker(
+            "pknd.formats.embedding.download", seconds=_DOWNLOAD_SECONDS, environment=inherited | added
+        )
+
+    def folder_of(self, name: str) -> Path:
+        """Return the folder with the checked model, or raise `ModelError`."""
+        try:
+            return Path(os.fsdecode(self.worker.ask(name.encode(), self._told)))
+        except WorkerFailed as error:
+            raise ModelError(f"the download of the model broke off ({error})") from error
+        finally:
+            self.worker.close()
+
+    def _told(self, pipes: Pipes, letter: bytes, data: bytes) -> None:
+        if letter != PROGRESS:
+            _fail(pipes, letter, data)
+        self.received += int(data)
+
+
+def _fail(_pipes: Pipes, _letter: bytes, data: bytes) -> None:
+    raise ModelError(data[:_MESSAGE_BYTES].decode(errors="replace"))

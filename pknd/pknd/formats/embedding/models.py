@@ -1,0 +1,69 @@
+"""The models that have a name in the settings, and the files of a model."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+
+CONFIG, TOKENIZER, WEIGHTS = "config.json", "tokenizer.json", "model.safetensors"
+LENGTH, POOLING = "sentence_bert_config.json", "1_Pooling/config.json"
+"""These two may be missing."""
+FAILED, PROGRESS = b"F", b"P"
+"""Messages of the child processes: a sentence for the user, and the bytes that have arrived."""
+
+
+class ModelError(Exception):
+    """A model cannot be downloaded or used. The message says why."""
+
+
+@value_class
+class Published:
+    """A model on Hugging Face, with the SHA-256 of each file."""
+
+    repository: str
+    revision: str
+    digests: Mapping[str, str]
+
+
+_MEAN_POOLING = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
+PUBLISHED = {
+    "english": Published(
+        "sentence-transformers/all-MiniLM-L6-v2",
+        "1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
+        {
+            CONFIG: "953f9c0d463486b10a6871cc2fd59f223b2c70184f49815e7efbcab5d8908b41",
+            LENGTH: "fc1993fde0a95c24ec6c022539d41cf6e2f7c9721e5415d6fb6897472a9cd4b7",
+            POOLING: _MEAN_POOLING,
+            TOKENIZER: "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037",
+            WEIGHTS: "53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db",
+        },
+    ),
+    "multilingual": Published(
+        "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
+        "e8f8c211226b894fcb81acc59f3b34ba3efd5f42",
+        {
+            CONFIG: "6300193cb75e01cf80c96decef7187dfb33094d97cc1490b7ead6ff134476e4e",
+            LENGTH: "70f4448f31320443fe3557cacea5abf2dcc4915dda8c80646bec9f3bb0aa5a1f",
+            POOLING: _MEAN_POOLING,
+            TOKENIZER: "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8",
+            WEIGHTS: "eaa086f0ffee582aeb45b36e34cdd1fe2d6de2bef61f8a559a1bbc9bd955917b",
+        },
+    ),
+}
+
+
+def digest_of(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def fingerprint(folder: Path) -> str:
+    """Hash a model's files. Vectors are comparable only if their models have the same fingerprint."""
+    for name in (CONFIG, TOKENIZER, WEIGHTS):
+        if not (folder / name).is_file():
+            raise ModelError(f"{folder} has no {name}")
+    paths = [folder / name for name in (CONFIG, TOKENIZER, WEIGHTS, LENGTH, POOLING)]
+    return hashlib.sha256(" ".join(digest_of(path) for path in paths if path.is_file()).encode()).hexdigest()
