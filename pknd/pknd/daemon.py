@@ -94,6 +94,7 @@ class Daemon:
             review=faces.review,
             old_trust=faces.report.old_trust,
             identity=library.identity,
+            collections=library.collections,
             items=library.items,
             pages=library.pages,
             remarks=library.remarks,

@@ -43,6 +43,7 @@ from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
 from pknd.library.authoring.duplicates import DuplicateItems
 from pknd.library.authoring.remarks import Remarks
+from pknd.library.items.collections import Collections
 from pknd.library.items.pages import Pages
 from pknd.library.items.service import Items
 from pknd.library.news.service import NewsFeed
@@ -162,6 +163,7 @@ class Services:
     status: StatusService
     review: ReviewService
     identity: Identity
+    collections: Collections
     items: Items
     pages: Pages
     remarks: Remarks

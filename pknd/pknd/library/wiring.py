@@ -14,6 +14,7 @@ from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.remark_relay import RemarkRelay
 from pknd.library.authoring.remarks import Remarks
 from pknd.library.authoring.web_pages import PageFetcher
+from pknd.library.items.collections import Collections
 from pknd.library.items.media import Media
 from pknd.library.items.pages import Pages
 from pknd.library.items.service import Items
@@ -67,6 +68,7 @@ class LibraryWing:
             env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, stop
         )
         holders = partial(online_holders, channel, env.keys.device)
+        self.collections = Collections(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.queries = Queries(env, config, people, channel, sync, fetcher.withheld, holders)
         self.discovering = discovering = Discovering(env, config, people, holders)

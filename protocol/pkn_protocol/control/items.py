@@ -8,6 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.work import AttachmentOutcome, FormerReader, Work
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
@@ -41,6 +42,8 @@ class PublishRequest:
     keep_metadata: bool = False
     fetch: bool = False
     widen: bool | None = None
+    folder: str | None = None
+    """Its folder in the tree of its circle or author, such as "policies/travel"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +66,8 @@ class EditRequest:
     restore: bool = False
     shown: tuple[str, ...] = ()
     """As `base`, from the item's `shown`. Changes since then are merged in, unless they conflict."""
+    folder: str | None = None
+    """Its folder in the tree of its circle or author, such as "policies/travel"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -283,6 +288,8 @@ class ItemDetail:
     """The user began this page of a circle, and others wrote on it."""
     shown: tuple[str, ...] = ()
     """The versions that `text` stands for: all `heads` if their changes fit together, else `id` alone."""
+    folder: str = "/"
+    attached_to: ParentNote | None = None
 
 
 @dataclass(frozen=True, slots=True)

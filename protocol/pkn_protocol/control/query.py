@@ -10,7 +10,7 @@ from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Stream, between
 from pkn_protocol.control.stream import StreamEvent
-from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.summaries import ItemSummary, ParentNote
 
 DEFAULT_HITS = 10
 MOST_HITS = 200
@@ -91,6 +91,8 @@ class Hit(ItemSummary):
     variants: tuple[Variant, ...] = ()
     confirmed: bool = True
     remarks: tuple[FoundComment, ...] = ()
+    folder: str = "/"
+    attached_to: ParentNote | None = None
 
 
 @dataclass(frozen=True, slots=True)

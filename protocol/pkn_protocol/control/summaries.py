@@ -45,6 +45,14 @@ class ItemSummary:
 
 
 @dataclass(frozen=True, slots=True)
+class ParentNote:
+    """The note that an attachment belongs to."""
+
+    id: str
+    title: str
+
+
+@dataclass(frozen=True, slots=True)
 class ListFilter:
     """`author` is a reference to a person; `since` in ms; `cursor` from the page before. `unanswered`: only
     questions by the user and people near that no other one of them has answered."""
@@ -58,6 +66,8 @@ class ListFilter:
     limit: int = between(1, 1_000, 50)
     cursor: str | None = None
     unanswered: bool = False
+    attachments: bool = True
+    """Also the pictures and files that belong to a note."""
 
 
 @dataclass(frozen=True, slots=True)

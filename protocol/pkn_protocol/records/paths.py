@@ -43,6 +43,7 @@ def typed_path(typed: str) -> str:
     return TOP + "/".join(filter(None, names))
 
 
-def is_within(path: str, folder: str) -> bool:
-    """Tell whether a path is a folder, or lies below it."""
-    return folder in (TOP, path) or path.startswith(folder + "/")
+def trail(path: str) -> list[str]:
+    """List the paths from the top down to this one."""
+    names = names_in(path)
+    return [TOP + "/".join(names[:depth]) for depth in range(len(names) + 1)]

@@ -11,6 +11,7 @@ from aiohttp import web
 from pkn_protocol.control import (
     bookmarks,
     circles,
+    collections,
     comments,
     device_removal,
     devices,
@@ -124,6 +125,8 @@ def _items(router: Router, to: Services) -> None:
 
 def _finding(router: Router, to: Services) -> None:
     bind = router.bind
+    bind(collections.TREE, to.collections.tree)
+    bind(collections.MOVE, to.collections.move)
     bind(summaries.ITEMS, to.items.listed)
     bind(bookmarks.BOOKMARKS, to.items.bookmarks)
     bind(items.TAGS, lambda asked: to.items.tags(author=asked.author, limit=asked.limit))

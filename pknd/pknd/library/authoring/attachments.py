@@ -15,6 +15,7 @@ from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get, versions
+from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.imports import imported_together
 from pknd.storage.store.sources.source_files import sources_of
@@ -22,8 +23,6 @@ from pknd.storage.store.sources.standalone import is_standalone
 
 MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
 """Files with these suffixes are notes of their own, whoever links to them."""
-ATTACHED = "attached"
-"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
 _MOST_NOTES = 10_000
 
 

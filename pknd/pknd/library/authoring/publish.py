@@ -36,6 +36,7 @@ from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.sources import file_now, source_of
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.authoring.successors import replaced_by_next
+from pknd.library.authoring.typed_folders import given_folder
 from pknd.library.authoring.web_pages import WebPage
 from pknd.social.trust.audiences import audience_label, audience_of, check_widening, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
@@ -139,6 +140,8 @@ def prepare(
     )
     if isinstance(planned, Unchanged):
         return planned
+    if (folder := given_folder(request.folder)) is not None:
+        planned = replace(planned, draft=replace(planned.draft, path=folder))
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
     audience, epochs = planned.draft.audience, {}
@@ -308,6 +311,7 @@ def _says_all(record: Record, request: PublishRequest) -> bool:
         and set(clean_tags(request.tags)) <= set(item.tags)
         and request.kind in (None, record.kind)
         and given_language(request.lang) in (None, item.lang)
+        and given_folder(request.folder) in (None, item.path)
         and request.dated in (None, record.dated)
     )
 

@@ -27,7 +27,6 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
 from pknd.formats.media.reader import MediaReader
 from pknd.library.authoring.analysis import Analysed, analyse_items
-from pknd.library.authoring.attachments import ATTACHED
 from pknd.library.authoring.drafts import item_body, wording_of
 from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.link_tables import (
@@ -53,6 +52,7 @@ from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.lasting import Lasting, lasting_fields
+from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.social.teams import (
@@ -237,6 +237,14 @@ class Publisher:
             extra={ATTACHED: True} if draft.is_attached else None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
+
+    def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
+        """Sign another version's fields, with the lasting ones of a draft; otherwise as `make`."""
+        kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
+        signed = self._sign(
+            kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
+        )
+        return Made(*signed, None, draft, None)
 
     async def write(
         self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None

@@ -20,6 +20,7 @@ from pknd.library.items.cuttings import cuttings_of, origin_of
 from pknd.library.items.links import links_in
 from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
 from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.items.whereabouts import folder_of, parent_note
 from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -73,6 +74,8 @@ def detail_of(
         excerpt=summary.excerpt,
         audience=summary.audience,
         url=item.url,
+        folder=folder_of(db, record.item_id),
+        attached_to=parent_note(db, record.item_id),
         name=item.name,
         media_type=summary.media_type,
         size=summary.size,

@@ -48,6 +48,7 @@ from pknd.library.authoring.retract import Retracting
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.sources import file_of, note_on_edit
 from pknd.library.authoring.successors import continued, note_on_others, notes_on_past
+from pknd.library.authoring.typed_folders import given_folder
 from pknd.library.authoring.web_pages import PageFetcher, WebPage
 from pknd.library.items.bookmarks import BookmarkList
 from pknd.library.items.content_reader import ContentReader
@@ -182,6 +183,7 @@ class Items:
             written_at=None if request.path is None else Path(request.path),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
+            path=given_folder(request.folder),
         )
         [made] = await self._publisher.publish([draft])
         note = await store.read(lambda db: note_on_edit(db, held.record.item_id, request.path))
@@ -358,6 +360,7 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         env.now(),
         feeds=not wanted.mine,
         unanswered=wanted.unanswered,
+        attachments=wanted.attachments,
     )
 
 

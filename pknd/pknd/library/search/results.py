@@ -27,6 +27,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
 from pknd.library.items.summaries import Holders, fields_of, summary_of
+from pknd.library.items.whereabouts import folder_of, parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
 from pknd.library.search.item_passages import passage_of
 from pknd.library.search.suggestions import suggestions
@@ -154,6 +155,8 @@ class Presenter:
         comments = findings.comments.get(held.record.item_id, ())
         return Hit(
             **self._summary(db, cid),
+            folder=folder_of(db, held.record.item_id),
+            attached_to=parent_note(db, held.record.item_id),
             score=rank.score,
             passage=None if passage is None else passage.text,
             marks=() if passage is None else tuple(starmap(Mark, passage.marks)),

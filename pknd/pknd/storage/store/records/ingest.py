@@ -38,6 +38,7 @@ from pknd.storage.store.records.former_members import DELETING_KINDS, is_withhel
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
 from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.places import place_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
 from pknd.storage.store.records.remarks import add_remark
@@ -245,11 +246,12 @@ def _add_item(
 ) -> None:
     rowid = place.rowid
     note_arrivals(db, [rowid])
+    index_links(db, [(rowid, item)])
     if place.head:
+        place_new_items(db, [(rowid, record, item)])
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
     else:
         refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
-    index_links(db, [(rowid, item)])
     if item.tags:
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",

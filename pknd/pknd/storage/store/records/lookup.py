@@ -25,6 +25,8 @@ NO_FEED_ENTRY = (
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
 )
 """SQL that excludes feed entries. Without their feed, their expiry identifies them."""
+NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM place WHERE place.record = record.rowid AND attached)"
+"""SQL that excludes the heads of pictures and files that belong to a note."""
 VISIBLE = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
@@ -191,6 +193,7 @@ class Filter:
     authors_tags: bool = False
     feeds: bool = True
     unanswered: bool = False
+    attachments: bool = True
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -224,6 +227,8 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
             f" AND answer.author <> record.author AND {BY_KNOWN.replace('record.', 'answer.')})"
         )
+    if not wanted.attachments:
+        clauses.append(NO_ATTACHMENT)
     if not wanted.feeds:
         clauses.append(NO_FEED_ENTRY)
     for tag in wanted.tags:

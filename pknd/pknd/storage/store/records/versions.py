@@ -23,6 +23,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, get_row
 from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.places import refresh_place
 from pknd.storage.store.sources.web_pages import reindex_pages
 
 PUBLIC_SCOPE = b""
@@ -72,6 +73,7 @@ def refresh_item(
             )
         if is_head != bool(version.head):
             _index(db, version, is_head, texts.get(version.rowid))
+    refresh_place(db, item)
 
 
 def head_times(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, int]]:

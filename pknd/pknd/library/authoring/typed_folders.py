@@ -1,0 +1,29 @@
+"""Folders as users type them."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.paths import path_problem, typed_path
+from pknd.base.errors import DomainError
+
+_QUOTED_CHARS = 80
+
+
+def checked_folder(typed: str) -> str:
+    """Turn a typed folder into a path; an empty one is the top.
+
+    Raises:
+        DomainError: no folder can be called so.
+    """
+    path = typed_path(typed)
+    if (problem := path_problem(path)) is not None:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"{typed[:_QUOTED_CHARS]!r} cannot be a folder: {problem}",
+            "name the folders from the top down, such as policies/travel",
+        )
+    return path
+
+
+def given_folder(typed: str | None) -> str | None:
+    return None if typed is None else checked_folder(typed)

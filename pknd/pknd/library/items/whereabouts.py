@@ -1,0 +1,35 @@
+"""The folder of an item, and the note of an attachment, as results and details name them."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.summaries import ParentNote
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.paths import TOP
+from pknd.storage.store.records.lookup import Held, backlinks
+from pknd.storage.store.records.places import place_of
+
+_MOST_NOTES = 20
+
+
+def folder_of(db: sqlite3.Connection, item: Cid) -> str:
+    place = place_of(db, item)
+    return TOP if place is None else place.path or TOP
+
+
+def note_of(db: sqlite3.Connection, item: Cid) -> Held | None:
+    """Find a note that shows an attachment, one by the same author if possible."""
+    place = place_of(db, item)
+    if place is None or not place.is_attached:
+        return None
+    notes = backlinks(db, item, most=_MOST_NOTES)
+    return min(notes, key=lambda one: one.record.author != place.owner, default=None)
+
+
+def parent_note(db: sqlite3.Connection, item: Cid) -> ParentNote | None:
+    note = note_of(db, item)
+    if note is None or not isinstance(note.record.body, Item):
+        return None
+    return ParentNote(cid_text(note.record.item_id), note.record.body.title)

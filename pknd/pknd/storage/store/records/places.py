@@ -1,0 +1,140 @@
+"""Index of the place of each item: its folder, or that it is an attachment (SPEC, On disk).
+
+An item has one row, at its newest head. Folders end in "/" here, so that all below one form a range.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+import unicodedata
+from collections.abc import Sequence
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import value_class
+from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
+from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.rows import insert_rows, select_found
+
+ATTACHED = "attached"
+"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
+FRONT = "\x01"
+"""Beginning of the `position` of a text that may be a front page."""
+_FRONT_NAMES = ("readme", "index", "_index", "home")
+_ORDERED_CHARS = 48
+_NUMBER = re.compile(r"[0-9]+")
+_UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
+_INSERT = "INSERT INTO place (record, owner, circle, folder, position, title, name, filed, picture, attached)"
+_WIDTH = 10
+
+
+@value_class
+class Place:
+    """`path` is None if no version states one."""
+
+    owner: AuthorId
+    circle: str | None
+    path: str | None
+    is_attached: bool
+
+
+def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
+    """Read an item's place. Bookmarks and questions have none until they are put into a folder."""
+    row = db.execute(
+        "SELECT owner, circle, folder, filed, attached FROM record"
+        " CROSS JOIN place ON place.record = record.rowid WHERE item = ?",
+        (item,),
+    ).fetchone()
+    return None if row is None else Place(row[0], row[1], key_path(row[2]) if row[3] else None, bool(row[4]))
+
+
+def folder_key(path: str) -> str:
+    return path.rstrip("/") + "/"
+
+
+def key_path(key: str) -> str:
+    return key[:-1] or TOP
+
+
+def name_order(name: str) -> str:
+    """Make a key that sorts names without regard to case and accents, and 2 before 10."""
+    plain = _UNORDERED.sub("", unicodedata.normalize("NFKD", name[:_ORDERED_CHARS])).casefold()
+    return _NUMBER.sub(lambda number: number[0].zfill(6), plain)
+
+
+def place_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
+    """Note first versions that are the only ones of their items, each with its row."""
+    rows = (_row(row, record, item, record.author, item.path, record) for row, record, item in items)
+    insert_rows(db, _INSERT, _WIDTH, list(filter(None, rows)))
+    _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
+
+
+def refresh_place(db: sqlite3.Connection, cid: Cid) -> None:
+    """Note an item's place after its versions have changed."""
+    db.execute("DELETE FROM place WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (cid,))
+    heads = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 2",  # noqa: S608
+        (cid,),
+    ).fetchall()
+    if not heads or not isinstance(item := (held := held_of_row(heads[0])).record.body, Item):
+        return
+    record = held.record
+    is_stated = len(heads) == 1 and (item.path or not record.replaces)
+    path = item.path if is_stated else lasting_fields(db, cid).path
+    first = (get(db, cid) or held).record
+    if row := _row(held.rowid, record, item, owner_of(db, cid) or record.author, path, first):
+        insert_rows(db, _INSERT, _WIDTH, [row])
+    _attach_pictures(db, _pictures_about(record, item))
+
+
+def attachments_by_owner(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    return dict(db.execute("SELECT owner, count(*) FROM place WHERE attached GROUP BY owner"))
+
+
+def _row(
+    row: int, record: Record, item: Item, owner: AuthorId, path: str | None, first: Record
+) -> tuple[object, ...] | None:
+    if path is None and record.kind in ("bookmark", "question"):
+        return None
+    called = (item.name.rsplit(".", 1)[0] if item.name else item.title).casefold()
+    is_front = called in _FRONT_NAMES and record.kind in ("note", "page")
+    # Of two front pages with one name the older one counts.
+    position = f"{FRONT}{_FRONT_NAMES.index(called)}{first.time:015}" if is_front else name_order(item.title)
+    return (
+        row,
+        owner,
+        record.audience if name_in(record.audience or "") is not None else None,
+        folder_key(path or TOP),
+        position,
+        item.title,
+        item.name,
+        path is not None,
+        _has_type(item, "image/"),
+        # The pages of an imported site all link to each other.
+        first.extra.get(ATTACHED) is True and not _has_type(item, "text/html"),
+    )
+
+
+def _has_type(item: Item, beginning: str) -> bool:
+    return item.payload is not None and item.payload.type.startswith(beginning)
+
+
+def _pictures_about(record: Record, item: Item) -> Sequence[Cid]:
+    return (record.item_id,) if _has_type(item, "image/") else item.links
+
+
+def _attach_pictures(db: sqlite3.Connection, items: Sequence[Cid]) -> None:
+    """Count a picture as attached if its author shows it to the same readers: not all have the field."""
+    select_found(
+        db,
+        "UPDATE place SET attached = 1 WHERE record IN (SELECT file.rowid FROM found"
+        " CROSS JOIN record AS file ON file.item = column1 CROSS JOIN place ON place.record = file.rowid"
+        " WHERE picture AND NOT attached AND EXISTS (SELECT 1 FROM link"
+        " CROSS JOIN record AS note ON note.rowid = link.record"
+        " WHERE target = file.item AND note.author = owner AND note.audience IS file.audience))",
+        [(cid,) for cid in set(items)],
+    )

@@ -1,0 +1,91 @@
+"""Shapes of `/v1/tree`: the folders of a circle or a person. A folder is written as "/" or "/a/b"."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.routes import Route, between
+from pkn_protocol.control.work import Work
+from pkn_protocol.records.paths import MOST_LEVELS, TOP
+
+
+@dataclass(frozen=True, slots=True)
+class TreeRequest:
+    """The collection of a `circle`, of an `author`, or else the own one. Another audience narrows these.
+
+    `depth` counts the levels that are opened, from `folder` on. `limit` counts items.
+    """
+
+    circle: str | None = None
+    author: str | None = None
+    folder: str = TOP
+    depth: int = between(1, MOST_LEVELS + 1, MOST_LEVELS + 1)
+    limit: int = between(1, 1_000_000, 1_000)
+    tags: tuple[str, ...] = ()
+    kind: Kind | None = None
+    since: int | None = between(0, 2**48, None)
+
+
+@dataclass(frozen=True, slots=True)
+class TreeEntry:
+    """`id` is the item's, `name` its file's. `front`: it is the front page of its folder."""
+
+    id: str
+    title: str
+    kind: str
+    folder: str
+    name: str | None
+    time: int
+    front: bool
+
+
+@dataclass(frozen=True, slots=True)
+class TreeFolder:
+    """`items` counts those of its subfolders too."""
+
+    path: str
+    items: int
+
+
+@dataclass(frozen=True, slots=True)
+class Tree:
+    """The contents of `folder`, in the order of their names. `more`: the limit left entries out."""
+
+    folder: str
+    folders: tuple[TreeFolder, ...]
+    entries: tuple[TreeEntry, ...]
+    more: bool
+
+
+@dataclass(frozen=True, slots=True)
+class MoveRequest:
+    """Put an `item` into the folder `to`, or give a whole `folder` the path `to`.
+
+    That folder is one of a `circle`, or else of the user's own collection.
+    """
+
+    to: str
+    item: str | None = None
+    folder: str | None = None
+    circle: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class UnmovedItem:
+    id: str
+    title: str
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class MoveSummary:
+    """`moved` counts the items that got a new version; the `left` ones stay where they were."""
+
+    to: str
+    moved: int
+    left: tuple[UnmovedItem, ...]
+
+
+TREE = Route("GET /v1/tree", TreeRequest, Tree, "List a collection by its folders")
+MOVE = Work("POST /v1/tree/move", MoveRequest, MoveSummary, "Move an item or a folder")
