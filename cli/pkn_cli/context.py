@@ -10,6 +10,7 @@ import click
 
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.wrapping import wrapped_for
+from pkn_system import system
 
 if TYPE_CHECKING:
     from pkn_cli.client import ControlClient
@@ -35,7 +36,7 @@ class App:
 
     @property
     def home(self) -> Path:
-        from pkn_client.home import home_folder
+        from pkn_system.home import home_folder
 
         return home_folder(self.home_option)
 
@@ -53,9 +54,8 @@ class App:
         """Return a command as the user has to type it for the same home."""
         if self.home_option is None:
             return f"pkn {command}"
-        import shlex
 
-        return f"pkn --home {shlex.quote(self.home_option)} {command}"
+        return f"pkn --home {system.shell_word(self.home_option)} {command}"
 
     def answer(self, route: Route[Request, Result], request: Request | None = None) -> Result:
         """Call the route whose reply is the command's result. With `--json` that ends the command."""

@@ -12,7 +12,9 @@ def main() -> None:
     """Run the command line, and end the process with the exit status."""
     gc.set_threshold(_OBJECTS_BEFORE_COLLECTION)
     from pkn_cli.root import pkn
+    from pkn_system import system
 
+    system.prepare_streams()
     try:
         pkn.main()
     finally:

@@ -17,8 +17,8 @@ from typing import TextIO
 from pkn_cli.failures import Failure
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.saving import replace_file
-from pkn_client.system import terminal_name
 from pkn_protocol.amounts import count
+from pkn_system import system
 
 MOST_LINES = 999
 _NUMBER = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
@@ -113,5 +113,5 @@ def _terminal(*streams: TextIO) -> str | None:
     for stream in streams:
         with suppress(OSError, ValueError):
             if is_terminal(stream):
-                return terminal_name(stream.fileno())
+                return system.terminal_name(stream.fileno())
     return None

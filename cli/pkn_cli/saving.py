@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import re
 import stat
@@ -13,6 +12,7 @@ from pathlib import Path
 
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import REPLACEMENT, harmless
+from pkn_system import system
 
 # NAME_MAX is 255 bytes; the temporary name adds a dot, a process id and an ending.
 _STEM_CHARS = 50
@@ -20,8 +20,6 @@ _STEM_CHARS = 50
 _NAME_BYTES = 200
 _ENDING_CHARS = 16
 _MOST_NUMBERED = 10_000
-# macOS: fsync(2) leaves the data in the drive's cache, and only this command empties it.
-_FULL_SYNC: int | None = getattr(fcntl, "F_FULLFSYNC", None)
 _UNSAFE = re.compile(r'[<>:"|?*]')
 _RESERVED = re.compile(r"con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³]", re.IGNORECASE)
 
@@ -65,7 +63,7 @@ def save_new(name: str, pieces: Iterable[bytes]) -> str:
                 path.open("xb").close()
             except FileExistsError:
                 continue
-            part.replace(path)
+            system.rename(part, path)
             return str(path)
     finally:
         with suppress(FileNotFoundError):
@@ -97,30 +95,15 @@ def replace_file(path: Path, pieces: Iterable[bytes], mode: int | None, *, sync:
     try:
         with part.open("xb") as file:
             if mode is not None:
-                os.fchmod(file.fileno(), stat.S_IMODE(mode))
+                part.chmod(stat.S_IMODE(mode))
             file.writelines(pieces)
             file.flush()
             if sync:
-                _sync(file.fileno())
-        part.replace(path)
+                system.sync_file(file.fileno())
+        system.rename(part, path)
     except BaseException:
         with suppress(FileNotFoundError):
             part.unlink()
         raise
-    if not sync:
-        return
-    folder = os.open(path.parent, os.O_RDONLY)
-    try:
-        _sync(folder)
-    finally:
-        os.close(folder)
-
-
-def _sync(descriptor: int) -> None:
-    """Wait until an open file or folder is on disk, as `pknd.base.disk` does for the daemon."""
-    if _FULL_SYNC is not None:
-        # Network and FAT volumes do not know the command; fsync is the best that they offer.
-        with suppress(OSError):
-            fcntl.fcntl(descriptor, _FULL_SYNC)
-            return
-    os.fsync(descriptor)
+    if sync:
+        system.sync_path(path.parent)

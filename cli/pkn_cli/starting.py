@@ -16,8 +16,8 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
-from pkn_client import system
 from pkn_protocol.control.status import SHUT_DOWN, STATUS
+from pkn_system import system
 
 # Time for a cold disk, or for converting an older store. A normal start takes less than a second.
 START_SECONDS = 60.0
@@ -93,13 +93,11 @@ class _Process:
 def _directly(home: Path, options: Sequence[str], words: str) -> Iterator[_Run]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
     with tempfile.TemporaryFile() as errors, _pipe_with(words) as given:
-        process = subprocess.Popen(
+        process = system.start_apart(
             [*daemon_command(home), *options],
             stdin=given,
             stdout=subprocess.DEVNULL,
             stderr=errors,
-            cwd="/",
-            start_new_session=True,
         )
         yield _Process(process, errors)
         # The daemon keeps running. Without this line Popen would warn about that.
@@ -168,7 +166,7 @@ def stop_daemon(app: App) -> int | None:
         raise Failure(
             "timed-out",
             f"pknd (process {pid}) is still running after {STOP_SECONDS:.0f} s",
-            f"end it with: kill {pid}",
+            f"end it with: {system.kill_command(pid)}",
         )
     return pid
 

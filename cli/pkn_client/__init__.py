@@ -33,7 +33,7 @@ def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], No
     from logging import getLogger
 
     from pkn_client.client import Client
-    from pkn_client.home import home_folder
+    from pkn_system.home import home_folder
 
     return Client(
         home_folder(None if home is None else fspath(home)), warn=warn or getLogger(__name__).warning

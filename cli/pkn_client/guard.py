@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 
 from pkn_client.errors import Error
-from pkn_client.system import ignore_interrupts
+from pkn_system import system
 
 # Silence before the first probe, and the time for its answer. After both the user gets a message.
 _QUIET_SECONDS = 2.5
@@ -51,7 +51,7 @@ class Guard:
         self._progress += 1
 
     def _watch(self) -> None:
-        ignore_interrupts()
+        system.ignore_interrupts()
         seen, silent = 0, 0
         while not self._over.wait(_QUIET_SECONDS):
             if self._progress != seen or self._answers() or self._progress != seen:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pkn_client.system import is_running
+from pkn_system import system
 
 # pknd's lock on the home, which holds its process id.
 _LOCK = "lock"
@@ -19,10 +19,8 @@ def daemon_process(home: Path) -> int | None:
         pid = int((home / _LOCK).read_bytes()[:20])
     except (OSError, ValueError):
         return None
-    if not is_running(pid):
+    if not system.is_running(pid):
         return None
-    try:
-        # Another program may have this number by now.
-        return pid if b"pknd" in Path(f"/proc/{pid}/cmdline").read_bytes() else None
-    except OSError:
-        return pid
+    # Another program may have this number by now.
+    command = system.command_line(pid)
+    return pid if command is None or "pknd" in command else None

@@ -1,13 +1,11 @@
-"""Client of the control API (docs/control-api.md): HTTP over a Unix socket that both ends check."""
+"""Client of the control API (docs/control-api.md): HTTP over a socket that both ends check."""
 
 from __future__ import annotations
 
 import json
 import socket
-import stat
-import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -15,13 +13,12 @@ from urllib.parse import unquote, urlencode
 
 from pkn_client.errors import Error, NotRunning, Starting, Suggestion
 from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
-from pkn_client.home import control_socket
 from pkn_client.process import daemon_process
 from pkn_client.reply import Reply
-from pkn_client.system import user_id
 from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
-from pkn_protocol.control.socket_rules import UnsafeSocket, check_folder, check_peer
+from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
+from pkn_system import system
 
 JsonObject = dict[str, Any]
 Parameters = Sequence[tuple[str, str]]
@@ -104,7 +101,7 @@ class Transport:
     ) -> None:
         """`warn` gets problems that the daemon reports with any reply."""
         self._home = home
-        self._socket = control_socket(home)
+        self._socket = system.control_path(home)
         self._start_hint = start_hint
         self._warn = warn
 
@@ -239,7 +236,7 @@ class Transport:
 
     def _not_answering(self) -> Error:
         pid = daemon_process(self._home)
-        end = "end it" if pid is None else f"end it with: kill -9 {pid}"
+        end = "end it" if pid is None else f"end it with: {system.kill_command(pid, force=True)}"
         return Error(
             "timed-out",
             f"pknd has not answered for {PATIENCE_SECONDS:.0f} s",
@@ -261,31 +258,20 @@ def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
 
 
 class _Connection:
-    """HTTP connection over the Unix socket, after both safety checks of the control API."""
+    """HTTP connection over the control socket, after the safety checks of the control API."""
 
     def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # noqa: TID251
-        self._incoming = self._socket.makefile("rb")
+        self._open = ExitStack()
         self._home = home
         self._path = path
         self._start_hint = start_hint
         self._seconds = seconds
 
     def connect(self) -> None:
-        user = user_id()
         try:
-            about = self._path.parent.lstat()
-            self._path.lstat()
-            check_folder(
-                str(self._path.parent),
-                mode=about.st_mode,
-                owner=about.st_uid,
-                is_link=not stat.S_ISDIR(about.st_mode),
-                user_id=user,
-            )
-            self._socket.settimeout(_CONNECT_SECONDS)
-            self._socket.connect(str(self._path))
-            check_peer(sys.platform, self._socket.getsockopt, user)
+            self._socket, self._credentials = system.connect_to_control(self._path, _CONNECT_SECONDS)
+            self._open.enter_context(self._socket)
+            self._incoming = self._open.enter_context(self._socket.makefile("rb"))
             self._socket.settimeout(self._seconds)
         except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
             if daemon_process(self._home) is not None:
@@ -301,15 +287,16 @@ class _Connection:
             ) from error
 
     def exchange(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
-        head = request_head(method, target, {**headers, "Content-Length": str(len(body))})
+        head = request_head(
+            method, target, {**headers, **self._credentials, "Content-Length": str(len(body))}
+        )
         # The daemon may refuse a request before it has read all of it. Its reply says why.
-        with suppress(BrokenPipeError, ConnectionResetError):
+        with suppress(ConnectionError):
             self._socket.sendall(head + body)
         return Reply(self._incoming)
 
     def close(self) -> None:
-        self._incoming.close()
-        self._socket.close()
+        self._open.close()
 
     def give_up(self) -> None:
         """End the wait for a reply. Any thread may call this."""

@@ -12,25 +12,21 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from importlib.metadata import version
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
+from pkn_system import system
+from pkn_system.home import home_folder
 from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
-from pknd.base.system import (
-    allow_open_files,
-    keep_new_files_private,
-    on_stop_signals,
-)
-from pknd.base.threads import share_one_heap
 from pknd.storage.backup.placement import finish_placing
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
-from pknd.storage.home import Home, home_folder, open_home
+from pknd.storage.home import Home, open_home
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.errors import HomeInUse
 
@@ -57,9 +53,9 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     wrong usage, 75 when another daemon serves this home.
     """
     given = _parser().parse_args(arguments)
-    keep_new_files_private()
-    share_one_heap()
-    allow_open_files(_OPEN_FILES)
+    system.keep_new_files_private()
+    system.prepare_streams()
+    system.prepare_daemon(_OPEN_FILES)
     try:
         # Before there is a home: wrong words change nothing.
         seed = _read_words() if given.recover or given.new_key else None
@@ -87,7 +83,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             if invitation is not None:
                 _join(home, invitation)
             _remember_start(home, _settings(given))
-            asyncio.run(_supervised(run or load_daemon(), config, home))
+            _run_on_loop(_supervised(run or load_daemon(), config, home))
             log.event("daemon.stopped")
         finally:
             lock.release()
@@ -96,6 +92,11 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
     except Exception as error:
         return _failed(error, background=given.background)
     return 0
+
+
+def _run_on_loop(work: Coroutine[object, None, object]) -> None:
+    with asyncio.Runner(loop_factory=system.new_event_loop) as runner:
+        runner.run(work)
 
 
 def _read_words() -> bytes:
@@ -123,7 +124,7 @@ def _read_invitation() -> Invitation:
 def _join(home: Home, invitation: Invitation) -> None:
     from pknd.network.devices.joining import DeviceJoin
 
-    asyncio.run(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
+    _run_on_loop(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
 
 
 def load_daemon() -> Run:
@@ -207,7 +208,7 @@ async def _supervised(run: Run, config: ConfigFile, home: Home) -> None:
             daemon.cancel()
         stop.set()
 
-    on_stop_signals(loop, on_signal)
+    system.on_stop_signals(loop, on_signal)
     asked = asyncio.ensure_future(stop.wait())
     try:
         await asyncio.wait((daemon, asked), return_when=asyncio.FIRST_COMPLETED)

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from pkn_client.home import control_socket, home_folder
+from pkn_system import system
+from pkn_system.home import home_folder
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
 from tests.cli.shapes import STATUS
@@ -124,7 +125,7 @@ def test_a_home_open_to_others_is_refused(run: Run, daemon: FakeDaemon, home: Pa
 def test_another_users_daemon_is_refused(run: Run, home: Path) -> None:
     """The folder may be ours and the socket all the same another user's: the kernel says whose."""
     listener = socket.socket(socket.AF_UNIX)
-    listener.bind(str(control_socket(home)))
+    listener.bind(str(system.control_path(home)))
     ready, done = os.pipe(), os.pipe()
     child = os.fork()
     if child == 0:
@@ -149,7 +150,7 @@ def test_another_users_daemon_is_refused(run: Run, home: Path) -> None:
 
 def test_a_daemon_that_ends_before_it_answers_is_told(run: Run, home: Path) -> None:
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(control_socket(home)))
+        listener.bind(str(system.control_path(home)))
         listener.listen()
 
         def hang_up() -> None:
@@ -183,7 +184,7 @@ def test_a_reader_who_has_seen_enough_ends_it_quietly(daemon: FakeDaemon, home: 
 
 def test_ctrl_c_ends_it_quietly(home: Path) -> None:
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(control_socket(home)))
+        listener.bind(str(system.control_path(home)))
         listener.listen()
         process = subprocess.Popen(
             [sys.executable, "-m", "pkn_cli", "log", "--follow"],

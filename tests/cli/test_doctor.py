@@ -28,7 +28,7 @@ PEERS = Peers((PEER,), ("192.168.1.5:7867",), Announcement.SEEN)
 def healthy(home: Path, daemon: FakeDaemon, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDaemon:
     """A home and a daemon without a fault."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    monkeypatch.setattr("pkn_cli.diagnosis.daemon.firewalls", lambda _: iter(()))
+    monkeypatch.setattr("pkn_system.system.firewalls", lambda _: iter(()))
     (home / "keys").mkdir()
     for name in ("device.key", "author.key"):
         (home / "keys" / name).touch(mode=0o600)
@@ -70,7 +70,7 @@ def _full_disk(_: Path, __: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pkn_cli.service.manager._SYSTEM", "linux")
+    monkeypatch.setattr("pkn_system.system.service_manager", "systemd")
     monkeypatch.setattr("pkn_cli.service.manager.service_name", lambda _: "pknd")
     unit = Systemd("pknd").file
     unit.parent.mkdir(parents=True)
@@ -85,7 +85,7 @@ def _moved_program(home: Path, _: FakeDaemon, monkeypatch: pytest.MonkeyPatch) -
         (_wrong_clock, "clock", "set the date and time"),
         (_no_multicast, "mDNS", "pkn connect HOST"),
         (_alone, "network", "connect to a network"),
-        (_open_keys, "keys", "chmod go= "),
+        (_open_keys, "keys", "chmod 600 "),
         (_lost_keys, "keys", "pkn restore"),
         (_full_disk, "disk", "delete something"),
         (_moved_program, "service", "pkn service install"),

@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 import pytest
+from platformdirs import user_data_path
 
-from pkn_client.home import home_folder
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.query import QueryResult
-from pknd.storage.home import home_folder as daemons_home
+from pkn_system.home import home_folder
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import HIT
 
@@ -28,7 +28,7 @@ FORBIDDEN = {
 
 
 @pytest.mark.parametrize("moved", [False, True])
-def test_the_default_home_is_the_daemons(
+def test_the_default_home_is_the_platforms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moved: bool
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -37,7 +37,7 @@ def test_the_default_home_is_the_daemons(
     home_folder(None).mkdir(parents=True)
     if moved:
         monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    assert home_folder(None) == daemons_home(None)
+    assert home_folder(None) == user_data_path("pkn", appauthor=False)
 
 
 def test_query_loads_only_what_it_needs(home: Path, daemon: FakeDaemon) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_client.home import control_socket
+from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
 
@@ -20,7 +20,7 @@ from tests.cli.daemon import FakeDaemon
 def silent(home: Path) -> Iterator[Path]:
     """A home whose daemon takes connections and says nothing, as one that is stopped."""
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(control_socket(home)))
+        listener.bind(str(system.control_path(home)))
         listener.listen()
         (home / "lock").write_text("1")
         yield home

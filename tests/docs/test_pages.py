@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = [ROOT / name for name in ("protocol/pkn_protocol", "pknd/pknd", "cli/pkn_cli", "cli/pkn_client")]
+PACKAGES = [
+    ROOT / name
+    for name in ("protocol/pkn_protocol", "pknd/pknd", "pknd/pkn_system", "cli/pkn_cli", "cli/pkn_client")
+]
 FILES = {"", ".py", ".md", ".cddl", ".mjs", ".txt"}
 """Endings of names in the repository; those of a home, as `keys/author.key`, have others."""
 EXAMPLES = {"NAME.earlier-1.md", "plan-LAPTOP.md", "text/plain", "wiring.py"}

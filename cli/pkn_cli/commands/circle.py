@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 import click
 
 from pkn_cli.asking import confirm, confirming
@@ -33,6 +31,7 @@ from pkn_protocol.control.circles import (
     CircleMember,
     CircleRequest,
 )
+from pkn_system import system
 
 _YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
@@ -61,7 +60,7 @@ def new(app: App, name: str, people: tuple[str, ...]) -> None:
     """
     _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people)))
     if not people:
-        app.note(f"to let people join by a link: {app.typed(f'invite --circle {shlex.quote(name)}')}")
+        app.note(f"to let people join by a link: {app.typed(f'invite --circle {system.shell_word(name)}')}")
 
 
 @command(
@@ -87,7 +86,7 @@ def list_circles(app: App) -> None:
     for one in found:
         _offers(app, one)
         if not (one.joined or one.continuations):
-            joining = app.typed(f"circle join {shlex.quote(one.name)}")
+            joining = app.typed(f"circle join {system.shell_word(one.name)}")
             app.note(f"{_called(one.owner)} has a circle {one.name!r} with you; to be in it: {joining}")
 
 
@@ -108,9 +107,8 @@ def show(app: App, name: str) -> None:
         for line in work_lines(shown.work):
             app.say(line)
         for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
-            app.note(
-                f"to let them count: {app.typed(f'circle accept {shlex.quote(name)} {key_ref(author)}')}"
-            )
+            accepting = app.typed(f"circle accept {system.shell_word(name)} {key_ref(author)}")
+            app.note(f"to let them count: {accepting}")
 
 
 @command(
@@ -248,16 +246,15 @@ def continue_(app: App, name: str, yes: bool) -> None:
 
 def _offers(app: App, shown: Circle) -> None:
     for one in shown.continuations:
-        name = shlex.quote(one.name)
+        name = system.shell_word(one.name)
         app.note(
             f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
         )
         app.note(f"to come along: {app.typed(f'circle join {name}')}")
         app.note(f"to decline: {app.typed(f'circle leave {name}')}")
     if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
-        app.note(
-            f"no admin is left; to become one: {app.typed(f'circle continue {shlex.quote(shown.name)}')}"
-        )
+        continuing = app.typed(f"circle continue {system.shell_word(shown.name)}")
+        app.note(f"no admin is left; to become one: {continuing}")
 
 
 def _changed(app: App, changed: Circle, ended: str = "") -> None:
@@ -283,7 +280,9 @@ def _print(app: App, shown: Circle) -> None:
             f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
         )
     if shown.admin and shown.voided:
-        again = f"circle add {shlex.quote(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
+        again = (
+            f"circle add {system.shell_word(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
+        )
         app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
         app.note(f"to add them again: {app.typed(again)}")
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import codecs
 import os
-import shlex
 import sys
 
 import click
@@ -21,6 +20,7 @@ from pkn_cli.output.references import short_ref
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.saving import safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
+from pkn_system import system
 
 _MOST_SECONDS = 600.0
 _DEFAULT_SECONDS = 30.0
@@ -103,7 +103,7 @@ def _spare(app: App, item: str, output: str) -> None:
     if can_ask():
         confirm(f"Overwrite {harmless(output)}?", otherwise=f"{output} was not changed")
         return
-    typed = app.typed(f"get {short_ref(item)} -o {shlex.quote(output)} --force")
+    typed = app.typed(f"get {short_ref(item)} -o {system.shell_word(output)} --force")
     raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {typed}")
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 import click
 
 from pkn_cli import options
@@ -22,6 +20,7 @@ from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
+from pkn_system import system
 
 
 @command(
@@ -83,7 +82,7 @@ def _join(app: App, invitation: str, name: str | None) -> None:
 
 
 def _welcome(app: App, circle: Circle) -> None:
-    name, typed = harmless(circle.name), shlex.quote(circle.name)
+    name, typed = harmless(circle.name), system.shell_word(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {app.typed(f'list --circle {typed}')}")

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
-import sys
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -19,8 +18,8 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.saving import safe_name, save
-from pkn_client.system import user_id
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
+from pkn_system import system
 
 _PREFIX = "pkn-open-"
 _KEPT_SECONDS = 24 * 3600
@@ -92,10 +91,7 @@ def open_item(app: App, item: str) -> None:
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
         raise
-    # In the background: some of these programs run until the user closes their window.
-    subprocess.run(
-        ["/bin/sh", "-c", '"$0" "$1" </dev/null >/dev/null 2>&1 &', opener, str(path)], check=False
-    )
+    opener(path)
     if app.json:
         app.print_json({"path": str(path), "size": detail.size, "media_type": detail.media_type})
     else:
@@ -124,19 +120,23 @@ def _name(app: App, item: str, detail: ItemDetail) -> str:
     return name.name if ending in endings else safe_name(name.stem if detail.name else name.name, endings[0])
 
 
-def _opener() -> str:
-    name = "open" if sys.platform == "darwin" else "xdg-open"
-    if (found := shutil.which(name)) is None:
-        raise Failure("no-opener", f"this system has no {name}", "to save the content: pkn get ITEM --save")
-    return found
+def _opener() -> Callable[[Path], None]:
+    try:
+        return system.file_opener()
+    except FileNotFoundError as error:
+        raise Failure(
+            "no-opener", f"this system has no {error.filename}", "to save the content: pkn get ITEM --save"
+        ) from None
 
 
 def _tidy() -> None:
     """Delete copies that are older than a day."""
     for folder in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
         with suppress(OSError):
-            about = folder.lstat()
-            if about.st_uid == user_id() and about.st_mtime < time.time() - _KEPT_SECONDS:
+            is_old = folder.lstat().st_mtime < time.time() - _KEPT_SECONDS
+            if is_old and not folder.is_symlink() and system.is_own(folder):
+                for copy in folder.iterdir():
+                    copy.chmod(0o700)  # Windows deletes no read-only file
                 shutil.rmtree(folder)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 
 import click
 
@@ -29,6 +28,7 @@ from pkn_cli.taking_back import (
 )
 from pkn_protocol.control.items import ITEM, RETRACT, RetractOptions, ShowOptions
 from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_system import system
 
 _COMMENT_COLUMNS = 60
 _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
@@ -69,7 +69,11 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
         )
     if not yes and not can_ask():
         typed = " ".join(
-            [*map(shlex.quote, what), *(["--import"] if last_import else []), *(["--erase"] if erase else [])]
+            [
+                *map(system.shell_word, what),
+                *(["--import"] if last_import else []),
+                *(["--erase"] if erase else []),
+            ]
         )
         raise Failure(
             "usage",

@@ -8,10 +8,11 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from pkn_cli.diagnosis.finding import Finding
-from pkn_cli.diagnosis.machine import firewalls, opening
+from pkn_cli.diagnosis.machine import opening
 from pkn_cli.output.amounts import count, span
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import Status
+from pkn_system import system
 
 Typed = Callable[[str], str]
 
@@ -78,7 +79,7 @@ def network(known: Peers, typed: Typed, *, root: Path = Path("/")) -> Iterator[F
     # Somebody who came in shows that the firewall lets peers in.
     came_in = any(peer.found is Found.INBOUND for peer in known.peers)
     port = int(known.listen[0].rpartition(":")[2]) if known.listen else 0
-    active = list(firewalls(root))
+    active = list(system.firewalls(root))
     if active and reachable and not came_in:
         yield Finding(
             "firewall",

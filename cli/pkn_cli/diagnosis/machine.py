@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import shlex
 import shutil
-import stat
-import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.amounts import moment, size
 from pkn_cli.service.manager import Manager
+from pkn_system import system
 
 _LEAST_FREE = 500_000_000
 _CLOCK_SLACK_SECONDS = 3600
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
-_FILTER = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 
 def disk(home: Path) -> Finding:
@@ -38,10 +34,10 @@ def keys(home: Path) -> Finding:
             f"the key of this device is not in {folder}",
             "restore a backup with pkn restore, or your identity with pkn up --recover",
         )
-    open_ones = [path for path in sorted(folder.glob("*.key")) if path.stat().st_mode & _OTHERS]
+    open_ones = [path for path in sorted(folder.glob("*.key")) if not system.is_private(path)]
     if open_ones:
-        named = " ".join(shlex.quote(str(path)) for path in open_ones)
-        return Finding("keys", "other users of this machine can read your keys", f"chmod go= {named}")
+        cure = "; ".join(map(system.privacy_command, open_ones))
+        return Finding("keys", "other users of this machine can read your keys", cure)
     return Finding("keys", "only you can read them")
 
 
@@ -72,19 +68,6 @@ def service(manager: Manager | None, typed: Callable[[str], str]) -> Finding:
     return Finding("service", "your daemon starts when you log in")
 
 
-def firewalls(root: Path) -> Iterator[str]:
-    """Name the active firewalls. Their rules are for administrators to read."""
-    ufw = root / "etc" / "ufw" / "ufw.conf"
-    if ufw.exists() and "ENABLED=yes" in ufw.read_text("utf-8", "replace").split():
-        yield "ufw"
-    if any((root / "run" / name).exists() for name in ("firewalld", "firewalld.pid")):
-        yield "firewalld"
-    if sys.platform == "darwin":
-        asked = subprocess.run([_FILTER, "--getglobalstate"], capture_output=True, text=True, check=False)
-        if "enabled" in asked.stdout:
-            yield "macOS"
-
-
 def opening(firewall: str, port: int) -> str:
     """Return how to let peers in."""
     if firewall == "ufw":
@@ -92,4 +75,8 @@ def opening(firewall: str, port: int) -> str:
     if firewall == "firewalld":
         rule = f"--add-service=mdns --add-port={port}/tcp"
         return f"sudo firewall-cmd --permanent {rule} && sudo firewall-cmd --reload"
+    if firewall == "Windows":
+        return (
+            "allow Python in Windows Security, Firewall & network protection, Allow an app through firewall"
+        )
     return "allow incoming connections for Python in System Settings, Network, Firewall"

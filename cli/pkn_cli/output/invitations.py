@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 
 from pkn_cli.context import App
@@ -11,6 +10,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import Invitation, InvitationState
+from pkn_system import system
 
 _OTHER_LINES = 5
 """The text of the invitation, the notes and the prompt."""
@@ -26,7 +26,7 @@ def print_invitation(app: App, one: Invitation) -> None:
         )
         again = app.typed("device invite" if one.kind == "device" else "invite")
         if one.circle is not None:
-            again += f" --circle {shlex.quote(one.circle)}"
+            again += f" --circle {system.shell_word(one.circle)}"
         app.note(f"it {event}; to make another one: {again}")
         return
     code = qr_code(one.invitation, beside=_OTHER_LINES)

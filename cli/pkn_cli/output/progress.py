@@ -11,7 +11,7 @@ from typing import Self
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import clip, is_terminal
-from pkn_client.system import ignore_interrupts
+from pkn_system import system
 
 _PATIENCE_SECONDS = 0.5
 _REDRAW_SECONDS = 0.1
@@ -74,7 +74,7 @@ class StatusLine:
             self._thread = None
 
     def _draw(self) -> None:
-        ignore_interrupts()
+        system.ignore_interrupts()
         drawn = None
         wait = _PATIENCE_SECONDS
         while not self._over.wait(wait):

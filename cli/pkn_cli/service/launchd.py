@@ -9,13 +9,13 @@ from pathlib import Path
 
 from pkn_cli.failures import Failure
 from pkn_cli.service.calls import call
-from pkn_client.system import user_id
+from pkn_system import system
 
 
 class Launchd:
     def __init__(self, name: str) -> None:
         self._label = f"org.pkn.{name}"
-        self._domain = f"gui/{user_id()}"
+        self._domain = f"gui/{system.user_id()}"
 
     @property
     def file(self) -> Path:

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
+from pkn_system import system
+
 _ERRORS = "service-errors"
-_SYSTEM: str = sys.platform
 
 
 class Manager(Protocol):
@@ -29,11 +30,11 @@ class Manager(Protocol):
 def manager_of(home: Path) -> Manager | None:
     """Return the manager for a home's service; None on a system without one that this program knows."""
     name = service_name(home)
-    if _SYSTEM == "darwin":
+    if system.service_manager == "launchd":
         from pkn_cli.service.launchd import Launchd
 
         return Launchd(name)
-    if _SYSTEM == "linux":
+    if system.service_manager == "systemd":
         from pkn_cli.service.systemd import Systemd
 
         return Systemd(name)

@@ -6,8 +6,6 @@ have words of their own.
 
 from __future__ import annotations
 
-import os
-import shlex
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
@@ -15,6 +13,7 @@ from pathlib import Path
 
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_system import system
 
 WORDS: Mapping[Step, str] = {
     Step.LIST_OWN_ITEMS: "`pkn list --mine` shows what you published",
@@ -88,7 +87,7 @@ def all_in_words(value: Json) -> Json:
 
 
 def _command(next_step: NextStep) -> str:
-    facts = {name: _in_shell(fact) for name, fact in next_step.facts.items()}
+    facts = {name: system.shell_word(fact) for name, fact in next_step.facts.items()}
     if next_step.step is Step.FILTER_ITEMS:
         facts = {"filters": " ".join(_options(next_step.facts))}
     if next_step.step is Step.REPAIR:
@@ -100,17 +99,7 @@ def _options(filters: Mapping[str, str]) -> Iterator[str]:
     for name, value in filters.items():
         # A tag has no spaces, and there may be several.
         for one in value.split() if name == "tag" else [value]:
-            yield f"--{name} {_in_shell(one)}"
-
-
-def _in_shell(text: str) -> str:
-    """Quote a text as one word of a POSIX shell, in characters that survive any terminal."""
-    try:
-        text.encode("utf-8")
-        return shlex.quote(text)
-    except UnicodeEncodeError:
-        octal = "".join(f"\\{byte:03o}" for byte in os.fsencode(text))
-        return f"\"$(printf '{octal}')\""
+            yield f"--{name} {system.shell_word(one)}"
 
 
 def _program() -> str:
@@ -119,4 +108,4 @@ def _program() -> str:
     found = shutil.which("pkn")
     if not beside.exists() or (found is not None and beside.samefile(found)):
         return "pkn"
-    return shlex.quote(str(beside))
+    return system.shell_word(str(beside))

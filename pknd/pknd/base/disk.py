@@ -1,75 +1,16 @@
-"""Files: opening, syncing and replacing them, with all such calls that differ between systems."""
+"""Files that are written whole or not at all."""
 
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import itertools
 import os
 from pathlib import Path
 
-# macOS: fsync(2) leaves the data in the drive's cache, and only this command empties it.
-_FULL_SYNC: int | None = getattr(fcntl, "F_FULLFSYNC", None)
+from pkn_system import system
+
 _STEM_BYTES = 200
 """A name has at most 255 bytes."""
-_PATH_BYTES = 1024
-"""macOS's MAXPATHLEN, which is what F_GETPATH fills."""
-
-read_at = os.pread
-write_at = os.pwrite
-
-
-def open_descriptor(path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
-    """Open a file. Reading does not wait for a pipe in its place, and a new file is for its owner alone."""
-    flags |= (os.O_NONBLOCK if flags == os.O_RDONLY else 0) | (0 if follow_link else os.O_NOFOLLOW)
-    return os.open(path, flags, 0o600)
-
-
-def lock_file(descriptor: int) -> None:
-    """Lock an open file until it is closed. Raises BlockingIOError if another process has locked it."""
-    fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-
-
-def path_on_disk(path: Path) -> Path:
-    """Return a folder's path in the letter case that the disk has, where the system tells it (macOS)."""
-    if (command := getattr(fcntl, "F_GETPATH", None)) is not None:
-        with contextlib.suppress(OSError):
-            descriptor = open_descriptor(path)
-            try:
-                found = fcntl.fcntl(descriptor, command, bytes(_PATH_BYTES))
-            finally:
-                os.close(descriptor)
-            return Path(os.fsdecode(found.partition(b"\0")[0]))
-    return path
-
-
-def sync_file(descriptor: int) -> None:
-    """Wait until an open file, or the names in an open folder, are on disk.
-
-    Raises:
-        OSError: they may not be.
-    """
-    if _FULL_SYNC is not None:
-        # Some volumes (network, FAT) do not know the command; fsync is the best that they offer.
-        with contextlib.suppress(OSError):
-            fcntl.fcntl(descriptor, _FULL_SYNC)
-            return
-    os.fsync(descriptor)
-
-
-def drop_cached(descriptor: int) -> None:
-    """Forget what memory holds of a synced file, so that reading it reads the disk, where systems can."""
-    if hasattr(os, "posix_fadvise"):
-        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
-
-
-def sync_path(path: Path) -> None:
-    """Wait until a file, or the names in a folder, are on disk."""
-    descriptor = open_descriptor(path)
-    try:
-        sync_file(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def set_aside(path: Path) -> Path:
@@ -88,8 +29,8 @@ class Replacement:
     def __init__(self, path: Path, *, part: Path | None = None, private: bool = False) -> None:
         self.path = path
         self._part = part or path.with_name(f".{_shortened(path.name)}.new")
-        self._part.unlink(missing_ok=True)
-        self.file = open(self._part, "x+b", opener=open_descriptor if private else None)  # noqa: SIM115
+        system.delete(self._part)
+        self.file = open(self._part, "x+b", opener=system.open_descriptor if private else None)  # noqa: SIM115
 
     def __enter__(self) -> Replacement:
         return self
@@ -97,17 +38,17 @@ class Replacement:
     def __exit__(self, *_: object) -> None:
         with contextlib.suppress(OSError):  # a full disk refuses the buffer again
             self.file.close()
-        self._part.unlink(missing_ok=True)
+        system.delete(self._part)
 
     def commit(self, *, sync: bool = True) -> None:
         """Give the file its name. With `sync`, both survive a power cut."""
         self.file.flush()
         if sync:
-            sync_file(self.file.fileno())
+            system.sync_file(self.file.fileno())
         self.file.close()
-        self._part.replace(self.path)
+        system.rename(self._part, self.path)
         if sync:
-            sync_path(self.path.parent)
+            system.sync_path(self.path.parent)
 
 
 def replace_file(

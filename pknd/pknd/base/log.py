@@ -26,10 +26,8 @@ from pathlib import Path
 from typing import IO
 
 from pkn_protocol.control.status import Alert, LogEntry, LogLevel
+from pkn_system import system
 from pknd.base.advice import in_words
-from pknd.base.disk import (
-    open_descriptor,
-)
 
 Field = str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
 
@@ -198,7 +196,7 @@ class _File(logging.handlers.RotatingFileHandler):
 
     def _open(self) -> TextIOWrapper:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
-        descriptor = open_descriptor(self.baseFilename, flags, follow_link=False)
+        descriptor = system.open_descriptor(self.baseFilename, flags, follow_link=False)
         return os.fdopen(descriptor, "a", encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's

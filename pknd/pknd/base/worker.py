@@ -18,6 +18,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import IO, cast
 
+from pkn_system import system
+
 ASK, DONE = b"A", b"D"
 MOST_REPLY_BYTES = 32 * 1024 * 1024
 _HEAD = struct.Struct(">cI")
@@ -170,15 +172,13 @@ class _Child:
     """A process with a watchdog thread. Killing it also ends a blocked read or write of its pipes."""
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
-        self.process = subprocess.Popen(
+        # An interrupt from the terminal is for the daemon, which ends its children.
+        self.process = system.start_apart(
             command,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
-            cwd="/",
-            env=environment,
-            # An interrupt from the terminal is for the daemon, which ends its children.
-            start_new_session=True,
+            environment=environment,
         )
         source, target = cast("tuple[IO[bytes], IO[bytes]]", (self.process.stdout, self.process.stdin))
         self.pipes = Pipes(source, target, MOST_REPLY_BYTES)

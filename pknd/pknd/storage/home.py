@@ -2,18 +2,11 @@
 
 from __future__ import annotations
 
-import os
-import stat
 from pathlib import Path
 
-from platformdirs import user_data_dir
-
-from pkn_protocol.control.socket_rules import socket_path
 from pkn_protocol.values import value_class
+from pkn_system import system
 from pknd.base.errors import DomainError
-from pknd.base.system import (
-    user_id,
-)
 from pknd.storage.store.engine.lock import LOCK_NAME
 
 _FOLDER_MODE = 0o700
@@ -59,20 +52,14 @@ class Home:
 
     @property
     def socket(self) -> Path:
-        """Path of the control socket: in the home, or for a long path in a runtime folder named after it."""
-        return Path(socket_path(str(self.folder), user_id()))
-
-
-def home_folder(given: str | None) -> Path:
-    """Choose the home: `--home`, else PKN_HOME, else the data folder of the platform."""
-    chosen = given or os.environ.get("PKN_HOME") or user_data_dir("pkn", appauthor=False)
-    return Path(os.path.realpath(Path(chosen).expanduser()))
+        """File by which commands find the daemon."""
+        return system.control_path(self.folder)
 
 
 def open_home(folder: Path) -> Home:
-    """Open the home at `folder`; make it with mode 0700 if there is none.
+    """Open the home at `folder`; make it if there is none.
 
-    An empty folder, or one that is a home already, is tightened to 0700. Any other folder is refused rather
+    An empty folder, or one that is a home already, is closed to others. Any other folder is refused rather
     than changed: a mistyped PKN_HOME must not lock its owner's files away.
 
     Raises:
@@ -80,7 +67,7 @@ def open_home(folder: Path) -> Home:
     """
     try:
         folder.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
-        about = folder.stat()
+        is_own = system.is_own(folder)
         names = {entry.name for entry in folder.iterdir()}
     except FileExistsError:
         raise HomeUnusable(f"{folder} is not a folder", "name another one with --home") from None
@@ -89,13 +76,13 @@ def open_home(folder: Path) -> Home:
             f"the home {folder} cannot be used: {error.strerror}",
             "check its owner, or name another with --home",
         ) from error
-    if about.st_uid != user_id():
+    if not is_own:
         raise HomeUnusable(f"{folder} belongs to another user", "name a folder of your own with --home")
-    if stat.S_IMODE(about.st_mode) != _FOLDER_MODE:
+    if not names or not system.is_private(folder):
         if names and not names & _SIGNS:
             raise HomeUnusable(
                 f"{folder} has other files in it, and other users can read it",
                 "name a new folder with --home",
             )
-        folder.chmod(_FOLDER_MODE)
+        system.make_private(folder)
     return Home(folder)

@@ -24,10 +24,11 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import TRUSTED
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
+from pkn_system import system
+from pkn_system.home import home_folder
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
-from pknd.base.system import keep_new_files_private
-from pknd.storage.home import home_folder, open_home
+from pknd.storage.home import open_home
 from pknd.storage.keys.device_record import kept_device_record
 from pknd.storage.keys.secrets import known_author, read_device_key
 from pknd.storage.store.contents.files import BlockFiles
@@ -255,7 +256,7 @@ def _owner(home: Path) -> _Owner | None:
 
 def main(arguments: Sequence[str]) -> int:
     """0 with what was found, 1 with an error."""
-    keep_new_files_private()
+    system.keep_new_files_private()
     folder, act = arguments
     home = home_folder(folder)
     try:

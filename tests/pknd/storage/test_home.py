@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from pknd.storage.home import HomeUnusable, home_folder, open_home
+from pkn_system.home import home_folder
+from pknd.storage.home import HomeUnusable, open_home
 
 
 def test_a_new_home_is_private(tmp_path: Path) -> None:

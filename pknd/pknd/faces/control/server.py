@@ -1,13 +1,9 @@
-"""Server of the control API: one Unix socket, for the owner of the home alone."""
+"""Server of the control API: one socket, for the owner of the home alone."""
 
 from __future__ import annotations
 
-import os
-import socket
-import stat
-import sys
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 from urllib.parse import quote
@@ -15,12 +11,13 @@ from urllib.parse import quote
 from aiohttp import web
 
 from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorBody, ErrorCode
-from pkn_protocol.control.socket_rules import FOLDER_MODE, UnsafeSocket, check_folder, check_peer
+from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
+from pkn_system import system
+from pkn_system.interface import ControlListener
 from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.base.system import user_id
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
 from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
@@ -28,7 +25,8 @@ from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.storage.home import Home
 
-_SOCKET_UMASK = 0o177
+_LISTENER = web.AppKey("listener", ControlListener)
+_ADMITTED = web.RequestKey("admitted", bool)
 _BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
@@ -53,7 +51,7 @@ async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
     """
     acts, streams = Acts(), Streams()
     application = _application(services, acts, streams)
-    listener = bind(home.socket)
+    listener = application[_LISTENER] = bind(home.socket)
     runner = web.AppRunner(
         application,
         access_log=None,
@@ -64,64 +62,45 @@ async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
     )
     try:
         await runner.setup()
-        await web.SockSite(runner, listener, backlog=_BACKLOG).start()
+        await web.SockSite(runner, listener.socket, backlog=_BACKLOG).start()
         yield home.socket
     finally:
-        with suppress(FileNotFoundError):
-            home.socket.unlink()
+        system.delete(home.socket)
         await streams.close()
         await acts.close()
         await runner.cleanup()
-        listener.close()
+        listener.socket.close()
 
 
-def bind(path: Path) -> socket.socket:
-    """Open a listening socket at `path`, mode 0600 from its first moment, in a folder that the user owns.
+def bind(path: Path) -> ControlListener:
+    """Open the control channel at `path`.
 
     Raises:
         SocketUnusable: the folder is not ours, or something that is no socket lies at the path.
     """
-    folder = path.parent
-    with suppress(FileExistsError):
-        folder.mkdir(mode=FOLDER_MODE)
-    about = folder.lstat()
     try:
-        check_folder(
-            str(folder),
-            mode=about.st_mode,
-            owner=about.st_uid,
-            is_link=not stat.S_ISDIR(about.st_mode),
-            user_id=user_id(),
-        )
+        return system.listen_for_control(path)
     except UnsafeSocket as error:
         raise SocketUnusable(
             f"the control socket's folder is not safe: {error}", "remove or correct it"
         ) from None
-    if os.path.lexists(path):
-        if not stat.S_ISSOCK(path.lstat().st_mode):
-            raise SocketUnusable(f"{path} is not a socket", "move it away")
-        path.unlink()
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # noqa: TID251
-    before = os.umask(_SOCKET_UMASK)  # noqa: TID251
-    try:
-        listener.bind(str(path))
+    except FileExistsError:
+        raise SocketUnusable(f"{path} is not a socket", "move it away") from None
     except OSError as error:
-        listener.close()
         raise SocketUnusable(f"{path} cannot be made: {error.strerror}", "check the folder") from error
-    finally:
-        os.umask(before)  # noqa: TID251
-    listener.setblocking(False)
-    return listener
 
 
 def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
     application = web.Application(middlewares=[own_user_only, errors_as_json], client_max_size=0)
-    application.on_response_prepare.append(partial(_tell_problems, services))
+    application.on_response_prepare.append(partial(_add_headers, services))
     bind_all(Router(application, acts, streams), services)
     return application
 
 
-async def _tell_problems(services: Services, request: web.Request, response: web.StreamResponse) -> None:
+async def _add_headers(services: Services, request: web.Request, response: web.StreamResponse) -> None:
+    if _ADMITTED not in request:
+        return
+    response.headers.update(request.app[_LISTENER].proof)
     problems = [in_words(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING)
     if may_share and (warning := services.old_trust()):
@@ -137,10 +116,11 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
     try:
         if connection is None:
             raise UnsafeSocket("the connection is gone")
-        check_peer(sys.platform, connection.getsockopt, user_id())
+        request.app[_LISTENER].admit(connection, request.headers)
     except (UnsafeSocket, OSError) as error:
         log.event("control.refused", LogLevel.WARNING, reason=str(error))
         response = error_reply(ErrorBody(ErrorCode.OTHER_USER, "this pknd belongs to another user"))
         response.force_close()
         return response
+    request[_ADMITTED] = True
     return await handler(request)

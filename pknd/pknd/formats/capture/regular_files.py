@@ -9,9 +9,7 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from pknd.base.disk import (
-    open_descriptor,
-)
+from pkn_system import system
 
 
 class NotRegular(OSError):
@@ -24,7 +22,7 @@ def open_regular(path: Path | str) -> BinaryIO:
     Raises:
         OSError: it cannot be opened, or is `NotRegular`.
     """
-    descriptor = open_descriptor(path)
+    descriptor = system.open_descriptor(path)
     mode = os.fstat(descriptor).st_mode
     if not stat.S_ISREG(mode):
         os.close(descriptor)

@@ -6,10 +6,7 @@ import os
 import re
 from collections.abc import Set as AbstractSet
 
-from pknd.base.disk import (
-    open_descriptor,
-    read_at,
-)
+from pkn_system import system
 from pknd.formats.capture.secret_contents import (
     BROWSER,
     HEAD_BYTES,
@@ -91,14 +88,14 @@ def secret_file(path: str, name: str) -> str | None:
 def _by_content(path: str, name: str) -> str | None:
     """Say why a file is secret by its content alone, of which mostly the beginning is read; blocking."""
     try:
-        descriptor = open_descriptor(path)
+        descriptor = system.open_descriptor(path)
     except OSError:
         return None
     try:
         head = os.read(descriptor, HEAD_BYTES)
 
         def whole() -> bytes:
-            return read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
+            return system.read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
 
         return secret_content(name, head, whole)
     except OSError:

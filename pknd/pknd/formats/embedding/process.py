@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 import tokenizers
 
-from pknd.base.system import confine, lower_priority
+from pkn_system import system
 from pknd.base.worker import Pipes
 from pknd.formats.embedding.bert import Bert
 from pknd.formats.embedding.models import (
@@ -96,8 +96,8 @@ def _load(folder: Path, expected: str) -> _Model:
 def serve(pipes: Pipes, folder: str, expected: str) -> None:
     try:
         model = _load(Path(folder), expected)
-        lower_priority(_NICENESS)
-        confine(_MEMORY_BYTES)
+        system.lower_priority(_NICENESS)
+        system.confine(_MEMORY_BYTES)
         pipes.serve(model.answer)
     except ModelError as error:
         pipes.send(FAILED, str(error).encode(errors="replace"))

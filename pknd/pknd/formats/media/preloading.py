@@ -13,6 +13,8 @@ from importlib import import_module
 from importlib.util import resolve_name
 from types import CodeType, FunctionType
 
+from pkn_system import system
+
 _IMPORTED_BY_C = ("_strptime", "unicodedata", "copyreg")
 _PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
 """Packages of the standard library that read foreign bytes. Others import debuggers and servers late."""
@@ -35,8 +37,8 @@ def import_eagerly() -> None:
         set_filter(lambda *_: False)
 
 
-def preload(missed: Callable[[str], None]) -> None:
-    """Load all codecs, and the modules that functions of the loaded libraries import.
+def preload_and_confine(memory_bytes: int, missed: Callable[[str], None]) -> None:
+    """Load all codecs, and the modules that functions of the loaded libraries import; then confine.
 
     Optional libraries that are not loaded yet stay out. Any later import fails, and `missed` gets its name,
     since a library may hide that failure.
@@ -56,6 +58,7 @@ def preload(missed: Callable[[str], None]) -> None:
         seen |= functions
         wanted = {name for one in functions for name in _late_imports(one)} - sys.modules.keys() - absent
     _fill_caches()
+    system.confine(memory_bytes)
     sys.meta_path.insert(0, _NoMoreImports(absent, missed))
 
 
@@ -83,7 +86,7 @@ class _NoMoreImports:
 
 def _late_imports(function: FunctionType) -> Iterator[str]:
     library = str(function.__globals__.get("__name__")).partition(".")[0]
-    if library in ("__main__", "_distutils_hack") or (
+    if library in ("__main__", "_distutils_hack", "pkn_system") or (
         library in sys.stdlib_module_names and library not in _PARSERS
     ):
         return

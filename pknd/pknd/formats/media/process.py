@@ -3,8 +3,8 @@
 With the argument `feeds` or `articles` it reads feeds or web pages instead, by other libraries.
 
 Such files come from others, and the libraries that read them have had faults that let a file run code. So
-they run here, with no more than the bytes of one file. Once it has begun, the process can open no file and no
-socket: its limit of open files is zero. It has at most 512 MiB and 20 seconds a file, and no environment.
+they run here, with no more than the bytes of one file. Once it has begun, the process gives up what rights
+its system lets it (SECURITY.md). It has at most 512 MiB and 20 seconds a file, and no environment.
 
 The daemon asks in JSON for `facts` or a `small` picture (`pknd.base.worker`). The process asks for parts of
 the file (`R`: place, 8 bytes, and length, 4) and gets them (`B`). It reports failures for the log (`F`).
@@ -19,12 +19,9 @@ import sys
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
-from pknd.base.system import (
-    confine,
-    end_in_seconds,
-)
+from pkn_system import system
 from pknd.base.worker import Pipes
-from pknd.formats.media.preloading import import_eagerly, preload
+from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
 READ, BYTES, FAILED = b"R", b"B", b"F"
 PART = struct.Struct(">QI")
@@ -70,12 +67,11 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
     """Answer until there is nothing more."""
     import_eagerly()
     answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
-    preload(lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
-    confine(MEMORY_BYTES)
+    preload_and_confine(MEMORY_BYTES, lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
 
     def answer(data: bytes) -> bytes:
         asked = json.loads(data)
-        end_in_seconds(SECONDS)
+        system.end_in_seconds(SECONDS)
         file = io.BufferedReader(_Far(pipes, asked["size"]), _BUFFER_BYTES)
         try:
             return answered[asked["do"]](file, asked)
@@ -85,7 +81,7 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
             pipes.send(FAILED, type(error).__name__.encode())
             return b""
         finally:
-            end_in_seconds(0)
+            system.end_in_seconds(0)
 
     pipes.serve(answer)
 

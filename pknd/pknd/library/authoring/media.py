@@ -11,9 +11,7 @@ from dataclasses import replace
 from pkn_protocol.file_formats import UNREAD_SUFFIXES, document_format, suffix_of
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.believed import document_of
-from pknd.base.disk import (
-    read_at,
-)
+from pkn_system import system
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.changes import Read, reader_of
 from pknd.formats.media.facts import Facts, Problem
@@ -30,7 +28,7 @@ def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
         return
     with captured.path.open("rb") as file:
         descriptor = file.fileno()
-        yield lambda at, count: read_at(descriptor, count, at), os.fstat(descriptor).st_size
+        yield lambda at, count: system.read_at(descriptor, count, at), os.fstat(descriptor).st_size
 
 
 def described(captured: Captured, reader: MediaReader) -> Captured:

@@ -19,9 +19,7 @@ from pkn_protocol.records.payload import (
     stored_size,
 )
 from pkn_protocol.values import value_class
-from pknd.base.disk import (
-    read_at,
-)
+from pkn_system import system
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.traces import cleaned, tells_place, without_traces
@@ -136,7 +134,11 @@ def _plan_file(path: Path, media_type: str, key: bytes | None, *, traces: bool) 
             descriptor = file.fileno()
             before = os.fstat(descriptor)
             size = before.st_size
-            pieces = () if traces else cleaned(lambda at, count: read_at(descriptor, count, at), size).pieces
+            pieces = (
+                ()
+                if traces
+                else cleaned(lambda at, count: system.read_at(descriptor, count, at), size).pieces
+            )
             entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in _leaves(descriptor, pieces, key)]
             after = os.fstat(descriptor)
     except OSError as error:

@@ -7,6 +7,7 @@ import socket
 from collections.abc import Iterable
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, Listen
 
@@ -47,7 +48,8 @@ def listening_sockets(listen: Listen) -> list[socket.socket]:
             return _at_port(listen.host, port)
         except OSError as error:
             problem = (error.strerror or str(error)).lower()
-            if error.errno != errno.EADDRINUSE:
+            # Windows denies the ports that Hyper-V has reserved.
+            if error.errno not in (errno.EADDRINUSE, errno.EACCES):
                 break
     raise PortInUse(listen, problem)
 
@@ -76,7 +78,7 @@ def _at_port(host: str | None, port: int) -> list[socket.socket]:
 def _bound(family: int, host: str, port: int) -> socket.socket:
     listener = socket.socket(family, socket.SOCK_STREAM)
     try:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        system.allow_rebinding(listener)
         if family == socket.AF_INET6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         listener.bind((host, port))

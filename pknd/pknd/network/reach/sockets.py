@@ -8,6 +8,7 @@ import socket
 from pkn_protocol.channel.messages import Endpoint
 from pkn_protocol.reach.addresses import is_ipv6
 from pkn_protocol.reach.hashes import TICKET_PREFIX
+from pkn_system import system
 
 CONNECT_SECONDS = 3.5
 """The system repeats a lost first packet after one second, and again after three."""
@@ -67,9 +68,10 @@ def _socket(host: str, source: Endpoint | None) -> socket.socket:
         made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if source is not None:
             # A free port is chosen before it may be shared, so that no two meetings get the same one.
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, bool(source[1]))  # noqa: TID251
+            if source[1]:
+                system.share_port(made)
             made.bind(source)
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)  # noqa: TID251
+            system.share_port(made)
     except BaseException:
         made.close()
         raise

@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.signing import Signed, verify
+from pkn_system import system
 from pknd.base import log
-from pknd.base.threads import usable_cores
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.network.sync import signature_process
 
@@ -35,7 +35,7 @@ class Signatures:
         self._worker = Worker(
             signature_process.__name__, seconds=patience_s, idle_seconds=IDLE_S, environment=os.environ
         )
-        self._alone = (processors or usable_cores()) < 2
+        self._alone = (processors or system.usable_cores()) < 2
         self._clock = clock
         self._next_start = 0.0
 

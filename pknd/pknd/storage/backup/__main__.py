@@ -16,19 +16,17 @@ from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_system import system
+from pkn_system.home import home_folder
 from pknd.base import log
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
-from pknd.base.system import (
-    keep_new_files_private,
-    lower_priority,
-)
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
 from pknd.storage.backup.restore import restore
 from pknd.storage.backup.rotation import add_backup
-from pknd.storage.home import Home, home_folder, open_home
+from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import known_author, remove_backup_passphrase, write_backup_passphrase
 from pknd.storage.store.engine.lock import HomeLock
 
@@ -40,7 +38,7 @@ _LEAST_PASSPHRASE = 8
 def main() -> int:
     """Do what the arguments say; the exit status is 1 after an error."""
     given = _parser().parse_args()
-    keep_new_files_private()
+    system.keep_new_files_private()
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
     folder = home_folder(given.home)
     try:
@@ -48,7 +46,7 @@ def main() -> int:
             _say("result", _restore(open_home(folder), given))
         elif given.act == "add":
             # The daemon runs this while the user may be working.
-            lower_priority(10)
+            system.lower_priority(10)
             added = add_backup(
                 Home(folder), Path(given.file), now=_now(), random_bytes=os.urandom, progress=_Progress()
             )

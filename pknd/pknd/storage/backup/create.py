@@ -17,7 +17,8 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
-from pknd.base.disk import Replacement, drop_cached, set_aside, sync_file
+from pkn_system import system
+from pknd.base.disk import Replacement, set_aside
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import incomplete_name, may_hold_more, note_lacking
 from pknd.storage.backup.envelope import MAGIC, OpeningReader, SealingWriter, read_header
@@ -100,8 +101,8 @@ def make_backup(
             writer.finish()
             size = file.tell()
             file.flush()
-            sync_file(file.fileno())
-            drop_cached(file.fileno())
+            system.sync_file(file.fileno())
+            system.drop_cached(file.fileno())
             file.seek(0)
             OpeningReader(file, read_header(file), writer.key).check(
                 lambda done: progress(done, size, "checking")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import json
 import sqlite3
 import sys
@@ -12,6 +11,7 @@ from typing import Any
 
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
+from pknd.base.programs import output_of
 from pknd.base.wakeup import Wakeup
 from pknd.storage.backup.completeness import lacking_alerts
 from pknd.storage.config.file import ConfigFile
@@ -24,7 +24,6 @@ LOOK_SECONDS = 300.0
 """Between two looks at the clock, which can be set, or stand still while the machine sleeps."""
 RETRY_SECONDS = 900.0
 """After a failure. A drive may be connected again."""
-_END_SECONDS = 2.0
 _LAST = "nightly-backup"
 
 
@@ -77,21 +76,8 @@ class NightlyBackups:
 
     async def _made(self, folder: str) -> dict[str, Any]:
         """Run the program of `pkn backup`. A folder on a network that hangs then holds up nothing here."""
-        process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-P", "-m", "pknd.storage.backup", "add"),
-            *("--home", str(self._env.home), "--file", folder),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.DEVNULL,
-        )
-        try:
-            output, _ = await process.communicate()
-        finally:
-            if process.returncode is None:
-                process.kill()
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(_END_SECONDS):
-                        await process.wait()
+        program = (sys.executable, "-P", "-m", "pknd.storage.backup")
+        output = await output_of(*program, "add", "--home", str(self._env.home), "--file", folder)
         done: dict[str, Any] = json.loads(output.splitlines()[-1]) if output else {}
         if "result" not in done and "error" not in done:
             return {"error": {"message": "the backup ended before it was done", "hint": ""}}

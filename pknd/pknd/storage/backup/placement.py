@@ -11,7 +11,7 @@ import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pknd.base.disk import sync_path
+from pkn_system import system
 from pknd.storage.store.engine.replacement import REPAIRED_NAME
 
 UNPACKED_NAME = "restoring"
@@ -40,7 +40,7 @@ def put_home_in_place(home: Path, *, now: int) -> Path | None:
     while (home / f"{_ASIDE}{stamp}").exists():
         stamp += "+"
     (home / UNPACKED_NAME).rename(home / f"{_WHOLE}{stamp}")
-    sync_path(home)
+    system.sync_path(home)
     finish_placing(home)
     aside = home / f"{_ASIDE}{stamp}"
     return aside if aside.exists() else None
@@ -54,11 +54,11 @@ def finish_placing(home: Path) -> None:
     for whole in home.glob(f"{_WHOLE}*"):
         _set_aside(home, home / f"{_ASIDE}{whole.name.removeprefix(_WHOLE)}")
         whole.rename(placing)
-        sync_path(home)
+        system.sync_path(home)
     if placing.exists():
         for entry in sorted(placing.iterdir()):
             entry.rename(home / entry.name)
-        sync_path(home)
+        system.sync_path(home)
         placing.rmdir()
 
 
@@ -68,4 +68,4 @@ def _set_aside(home: Path, aside: Path) -> None:
         aside.mkdir(mode=0o700, exist_ok=True)
         for path in there:
             path.rename(aside / path.name)
-        sync_path(aside)
+        system.sync_path(aside)

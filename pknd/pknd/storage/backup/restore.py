@@ -14,7 +14,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, matches, parse_cid
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pknd.base.disk import open_descriptor, sync_path
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.formats.capture.regular_files import open_regular
 from pknd.storage.backup.completeness import incomplete_name
@@ -150,7 +150,7 @@ def _unpack(stream: OpeningReader, folder: Path, progress: Callable[[], None]) -
                 raise BackupDamaged(f"it holds {about.name!r}, which belongs into no home")
             path = folder / about.name
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            descriptor = open_descriptor(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+            descriptor = system.open_descriptor(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
             with os.fdopen(descriptor, "wb") as file:
                 shutil.copyfileobj(content, file)
             progress()
@@ -236,5 +236,5 @@ def _is_unchanged(path: Path, size: int, mtime_ns: int) -> bool:
 
 def _sync_all(folder: Path) -> None:
     for path in folder.rglob("*"):
-        sync_path(path)
-    sync_path(folder)
+        system.sync_path(path)
+    system.sync_path(folder)

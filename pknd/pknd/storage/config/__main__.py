@@ -15,11 +15,12 @@ from pathlib import Path
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.control.status import Setting, Settings
+from pkn_system import system
+from pkn_system.home import home_folder
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
-from pknd.base.system import keep_new_files_private
 from pknd.storage.config.file import ConfigFile
-from pknd.storage.home import Home, home_folder, open_home
+from pknd.storage.home import Home, open_home
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.errors import HomeInUse
 
@@ -43,7 +44,7 @@ def _done(folder: Path, act: str, words: Sequence[str]) -> Setting | Settings:
     if act in ("list", "get"):
         known = ConfigFile(Home(folder).config, {})
         return asyncio.run(known.settings()) if act == "list" else asyncio.run(known.setting(*words))
-    keep_new_files_private()
+    system.keep_new_files_private()
     home = open_home(folder)
     lock = HomeLock(home.folder)
     try:

@@ -6,8 +6,6 @@ keeps the public half once the author's secret has been taken off the machine (S
 
 from __future__ import annotations
 
-import os
-import stat
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,11 +13,9 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pknd.base.disk import replace_file, sync_file, sync_path
+from pkn_system import system
+from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
-from pknd.base.system import (
-    user_id,
-)
 
 SEED_BYTES = 32
 _AUTHOR_SECRET = "author.key"  # noqa: S105 - a file's name
@@ -159,8 +155,8 @@ def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None
     """Make the kept seed this machine's key. It comes last, so that an interrupted join can be repeated."""
     _write(folder / _AUTHOR_PUBLIC, author)
     write_private(folder / _DEVICE_RECORD, device_record)
-    (folder / _JOINING).replace(folder / _DEVICE_SECRET)
-    sync_path(folder)
+    system.rename(folder / _JOINING, folder / _DEVICE_SECRET)
+    system.sync_path(folder)
 
 
 def is_recovering(folder: Path) -> bool:
@@ -173,7 +169,7 @@ def end_recovery(folder: Path) -> None:
     if (folder / _AUTHOR_SECRET).exists():
         remove_author_secret(folder)
     (folder / _RECOVERING).unlink(missing_ok=True)
-    sync_path(folder)
+    system.sync_path(folder)
 
 
 def known_author(folder: Path) -> AuthorId | None:
@@ -190,9 +186,9 @@ def remove_author_secret(folder: Path) -> None:
     with path.open("r+b") as file:
         file.write(b"0" * path.stat().st_size)
         file.flush()
-        sync_file(file.fileno())
-    path.unlink()
-    sync_path(folder)
+        system.sync_file(file.fileno())
+    system.delete(path)
+    system.sync_path(folder)
 
 
 def read_author_seed(folder: Path) -> bytes | None:
@@ -225,15 +221,14 @@ def write_backup_passphrase(folder: Path, salt: bytes, public: bytes) -> None:
 
 def remove_backup_passphrase(folder: Path) -> None:
     (folder / _BACKUP_PASSPHRASE).unlink(missing_ok=True)
-    sync_path(folder)
+    system.sync_path(folder)
 
 
 def _read(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
-            about = os.fstat(file.fileno())
-            if path.suffix == ".key" and (about.st_uid != user_id() or stat.S_IMODE(about.st_mode) & 0o077):
-                raise KeysUnusable(f"{path} can be read by others", f"chmod 600 {path}")
+            if path.suffix == ".key" and not system.is_private(path):
+                raise KeysUnusable(f"{path} can be read by others", system.privacy_command(path))
             text = file.read(SEED_BYTES * 2 + 2)
     except OSError as error:
         raise KeysUnusable(

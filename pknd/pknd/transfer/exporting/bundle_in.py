@@ -20,9 +20,7 @@ from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import is_manifest
-from pknd.base.disk import (
-    open_descriptor,
-)
+from pkn_system import system
 from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -128,7 +126,7 @@ def bundles_in(paths: Sequence[str]) -> list[str]:
     for path in dict.fromkeys(paths):
         try:
             # A pipe is not waited for.
-            descriptor = open_descriptor(path)
+            descriptor = system.open_descriptor(path)
         except OSError:
             continue
         try:

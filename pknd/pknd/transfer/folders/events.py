@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 import threading
 from collections.abc import Callable, Iterable
 
-from pknd.base.threads import stand_back
+from pkn_system import system
 
 _GROUP_MS = 400
 """Changes within this time are told together."""
@@ -32,8 +31,8 @@ class FolderEvents:
         """
         from watchfiles._rust_notify import RustNotify
 
-        # One watch a folder leaves out what imports leave out. macOS watches whole trees at no cost.
-        whole = sys.platform == "darwin"
+        # One watch a folder leaves out what imports leave out.
+        whole = system.watches_trees
         paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]
         self._notify = RustNotify(paths, False, False, 0, whole, False)
         self._changed = changed
@@ -49,7 +48,7 @@ class FolderEvents:
     def _watch(self) -> None:
         from watchfiles import Change
 
-        stand_back()
+        system.lower_thread_priority()
         with self._notify:
             while not self._stop.is_set():
                 try:

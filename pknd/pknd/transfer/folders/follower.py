@@ -10,6 +10,7 @@ from pathlib import Path
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary, PlannedFile
+from pkn_system import system
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.threads import from_any_thread
@@ -25,7 +26,6 @@ from pknd.transfer.folders.missing import Missing, find_missing
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.resting import Resting, Sighting
 from pknd.transfer.folders.scan import Scan, is_still, scan, sightings
-from pknd.transfer.folders.volumes import silent_volume
 from pknd.transfer.importing.file_selection import Chosen
 from pknd.transfer.importing.import_files import Importer
 
@@ -269,7 +269,7 @@ class Follower:
         self._events, self._folders = None, folders
         if not folders:
             return
-        kind = silent_volume(self.folder.path)
+        kind = system.silent_volume(self.folder.path)
         try:
             self._events = FolderEvents(folders, str(self.folder.path), self._tell)
         except FileNotFoundError:

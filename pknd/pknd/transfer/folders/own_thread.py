@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from pknd.base.threads import stand_back
+from pkn_system import system
 
 T = TypeVar("T")
 
@@ -28,7 +28,7 @@ async def in_own_thread(work: Callable[[], T]) -> T:
             done.set_result(result)  # type: ignore[arg-type]
 
     def run() -> None:
-        stand_back()
+        system.lower_thread_priority()
         result, error = None, None
         try:
             result = work()

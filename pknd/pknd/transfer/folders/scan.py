@@ -11,9 +11,7 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from pathlib import Path
 
-from pknd.base.disk import (
-    open_descriptor,
-)
+from pkn_system import system
 from pknd.formats.capture.folder import FoundFile, walk
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.transfer.folders.resting import Sighting
@@ -111,7 +109,7 @@ def _content(path: str, about: os.stat_result) -> bytes:
     if about.st_size > _READ_BYTES:
         return _stamp(path, about)
     try:
-        descriptor = open_descriptor(path, follow_link=False)
+        descriptor = system.open_descriptor(path, follow_link=False)
     except OSError:
         return b""
     with os.fdopen(descriptor, "rb") as file:

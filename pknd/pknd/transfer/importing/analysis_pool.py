@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 
 from pkn_protocol.control.status import LogLevel
+from pkn_system import system
 from pknd.base import log
-from pknd.base.threads import usable_cores
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.library.authoring.analysis import Analysed, Wording, analyse_items
 
@@ -31,7 +31,7 @@ class AnalysisPool:
     """
 
     def __init__(self, *, cores: int | None = None, patience_s: float = PATIENCE_S) -> None:
-        cores = cores or usable_cores()
+        cores = cores or system.usable_cores()
         self._most = 0 if cores == 1 else cores
         self._patience_s = patience_s
         self._workers: deque[_QueuedWorker] = deque()

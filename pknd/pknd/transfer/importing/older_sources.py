@@ -9,9 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.records.model import Item
-from pknd.base.disk import (
-    read_at,
-)
+from pkn_system import system
 from pknd.formats.capture.changes import reader_of
 from pknd.formats.capture.traces import has_traces
 from pknd.library.authoring.places import canonical
@@ -105,6 +103,6 @@ def _file_has_traces(path: Path) -> bool:
         with path.open("rb") as file:
             descriptor = file.fileno()
             size = os.fstat(descriptor).st_size
-            return has_traces(lambda at, count: read_at(descriptor, count, at), size)
+            return has_traces(lambda at, count: system.read_at(descriptor, count, at), size)
     except OSError:
         return False

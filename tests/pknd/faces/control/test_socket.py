@@ -75,7 +75,7 @@ def open_the_way(path: Path) -> None:
 
 
 def test_socket_and_folder_are_private_from_the_first_moment(home: Home) -> None:
-    with bind(home.socket):
+    with bind(home.socket).socket:
         assert stat.S_IMODE(home.socket.lstat().st_mode) == 0o600
         assert stat.S_IMODE(home.socket.parent.stat().st_mode) == 0o700
 
@@ -133,7 +133,7 @@ def test_a_folder_that_others_could_use_is_refused(mode: int, owner: int, is_lin
 
 
 async def test_the_socket_of_a_dead_daemon_is_replaced(home: Home, services: Services) -> None:
-    with bind(home.socket):
+    with bind(home.socket).socket:
         pass
     assert home.socket.exists()
     async with (

@@ -86,7 +86,7 @@ def test_late_imports_work_when_confined_or_are_reported(tmp_path: Path) -> None
     (tmp_path / "library.py").write_text("def late():\n    import colorsys\n    print('works')\n")
     program = (
         "import codecs, library; from pknd.formats.media import preloading, process;"
-        "preloading.preload(print); process.confine(process.MEMORY_BYTES);"
+        "preloading.preload_and_confine(process.MEMORY_BYTES, print);"
         "codecs.lookup('charmap'); library.late(); __import__('wave')"
     )
     done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, check=False)

@@ -13,8 +13,9 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from async_upnp_client.const import HttpRequest
 
+from pkn_system.gateways import gateway_of_bsd, gateway_of_linux, gateway_of_windows
 from pknd.network.port_mapping.datagrams import NatPmp, Pcp
-from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, Route, gateway_of_bsd, gateway_of_linux
+from pknd.network.port_mapping.router import Lease, NoAnswer, Refused, Route
 from pknd.network.port_mapping.upnp import RouterRequester
 
 HERE = Route("127.0.0.1", "127.0.0.1")
@@ -113,6 +114,13 @@ def test_the_router_is_that_of_the_best_default_route() -> None:
     assert gateway_of_linux(table.splitlines()[0]) is None
     assert gateway_of_bsd("destination: default\n    gateway: 10.0.0.1\n  interface: en0\n") == "10.0.0.1"
     assert gateway_of_bsd("destination: default\n  interface: utun3\n") is None
+    rows = (
+        "Auf Verbindung  10.8.0.2  5",
+        "10.0.0.1  10.0.0.7  281",
+        "192.168.1.1  192.168.1.7  35",
+        "10.9.0.1  1",
+    )
+    assert gateway_of_windows("".join(f"   0.0.0.0   0.0.0.0  {row}\r\n" for row in rows)) == "192.168.1.1"
 
 
 async def test_a_reply_does_not_swallow_a_cancellation() -> None:

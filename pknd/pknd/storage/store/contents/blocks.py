@@ -18,10 +18,8 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import Cid, cid_text, matches
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, seal_chunk
 from pkn_protocol.values import value_class
+from pkn_system import system
 from pknd.base import log
-from pknd.base.disk import (
-    open_descriptor,
-)
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import (
     OriginalChanged,
@@ -261,7 +259,7 @@ def read_own_file(
     step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     try:
         # Do not block, since the path may now be a pipe.
-        descriptor = open_descriptor(path)
+        descriptor = system.open_descriptor(path)
         try:
             about = os.fstat(descriptor)
             if not stat.S_ISREG(about.st_mode) or (about.st_size, about.st_mtime_ns) != (size, mtime_ns):

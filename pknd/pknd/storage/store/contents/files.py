@@ -13,12 +13,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
-from pknd.base.disk import (
-    drop_cached,
-    open_descriptor,
-    replace_file,
-    sync_path,
-)
+from pkn_system import system
+from pknd.base.disk import replace_file
 from pknd.storage.store.contents.partials import PartialFile, Partials
 
 _UNFINISHED = "unfinished"
@@ -72,7 +68,7 @@ class BlockFiles:
         unfinished.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not path.parent.exists():
             path.parent.mkdir(mode=0o700, exist_ok=True)
-            sync_path(self._folder)
+            system.sync_path(self._folder)
         replace_file(path, block, part=unfinished / f"{path.name}.{threading.get_ident()}")
         self.spoiled.discard(cid)
 
@@ -93,7 +89,7 @@ class BlockFiles:
         for cid, block in blocks:
             with contextlib.suppress(FileNotFoundError):
                 block.path.rename(self.path(cid))
-        list(self._threads.map(sync_path, (*folders, *([self._folder] if new else []))))
+        list(self._threads.map(system.sync_path, (*folders, *([self._folder] if new else []))))
         self._forget(cid for cid, _ in blocks)
 
     @property
@@ -110,9 +106,9 @@ class BlockFiles:
             old = [self._warm.popleft() for _ in range(len(self._warm) - _WARM_FILES)]
         for cid in old:
             with contextlib.suppress(OSError):
-                descriptor = open_descriptor(self.path(cid))
+                descriptor = system.open_descriptor(self.path(cid))
                 try:
-                    drop_cached(descriptor)
+                    system.drop_cached(descriptor)
                 finally:
                     os.close(descriptor)
 
@@ -139,7 +135,7 @@ class BlockFiles:
                 path.unlink()
                 folders.add(path.parent)
         for folder in folders:
-            sync_path(folder)
+            system.sync_path(folder)
 
     def held(self) -> Iterator[Cid]:
         """Yield the blocks that have a file, skipping other names."""

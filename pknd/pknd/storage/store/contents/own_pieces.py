@@ -9,9 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
-from pknd.base.disk import (
-    read_at,
-)
+from pkn_system import system
 
 Piece = tuple[int, int] | bytes | int
 
@@ -40,7 +38,7 @@ def length_of(pieces: Sequence[Piece], size: int) -> int:
 def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: int) -> bytes:
     """Read a range of the content. The result is short at its end, or if the file shrank."""
     if not pieces:
-        return read_at(descriptor, count, begin)
+        return system.read_at(descriptor, count, begin)
     found = []
     at, end = 0, begin + count
     for piece in pieces:
@@ -48,7 +46,7 @@ def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: in
         first, last = max(begin - at, 0), min(end - at, length)
         if first < last:
             if isinstance(piece, tuple):
-                found.append(read_at(descriptor, last - first, piece[0] + first))
+                found.append(system.read_at(descriptor, last - first, piece[0] + first))
             else:
                 found.append(bytes(last - first) if isinstance(piece, int) else piece[first:last])
         at += length

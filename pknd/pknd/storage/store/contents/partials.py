@@ -13,10 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from pkn_protocol.records.ids import Cid, cid_digest, cid_text
-from pknd.base.disk import (
-    open_descriptor,
-    sync_file,
-)
+from pkn_system import system
 
 _MOST_FILES = 64
 """Each is at most a block of 1 MiB; the oldest go first."""
@@ -102,7 +99,7 @@ class PartialFile:
         self.had = self.length
 
     def _opened(self) -> int:
-        return open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
+        return system.open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
 
     def take(self, piece: memoryview) -> None:
         """Append bytes. On OSError the earlier ones stay."""
@@ -131,7 +128,7 @@ class PartialFile:
 
     def sync(self) -> None:
         """Flush the bytes to disk."""
-        sync_file(self._descriptor)
+        system.sync_file(self._descriptor)
 
     def close(self, *, keep: bool = True) -> None:
         """Close the file, keeping it if it is large enough. This is idempotent and thread-safe."""

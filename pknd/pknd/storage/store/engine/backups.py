@@ -16,10 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
-from pknd.base.disk import sync_path
-from pknd.base.system import (
-    process_exists,
-)
+from pkn_system import system
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
 from pknd.storage.store.pause import COPY, Rollback, note_rollback
@@ -106,7 +103,7 @@ def make_backup(
             def copied(*_: int) -> None:
                 go_on()
                 # Otherwise the next write's fsync would wait for the whole copy.
-                sync_path(temporary)
+                system.sync_path(temporary)
 
             _copy(source, copy, copied)
             # Keep the copy in one file, without a log.
@@ -115,13 +112,13 @@ def make_backup(
             if problem is None:
                 # A user may restore the copy by hand.
                 note_rollback(copy, Rollback(COPY, as_of=now))
-            sync_path(temporary)
+            system.sync_path(temporary)
         go_on()
         if problem is not None:
             is_whole = problem_of(source) is None
             raise BackupFailed(folder, problem) if is_whole else StoreDamaged(database, problem)
         temporary.rename(target)
-        sync_path(folder)
+        system.sync_path(folder)
     except BaseException:
         temporary.unlink(missing_ok=True)
         raise
@@ -130,7 +127,7 @@ def make_backup(
     others.sort(key=lambda path: path.name > target.name)
     for old in others if replace_all else others[KEPT_BACKUPS - 1 :]:
         old.unlink(missing_ok=True)
-    sync_path(folder)
+    system.sync_path(folder)
     return target
 
 
@@ -158,7 +155,7 @@ def remove_left_snapshots(home: Path) -> None:
     """Delete snapshots left by a killed `pkn backup`, which would keep retracted texts."""
     for folder in home.glob(f"{_SNAPSHOT}*"):
         process = folder.name.removeprefix(_SNAPSHOT).partition("-")[0]
-        if not process.isdecimal() or not process_exists(int(process)):
+        if not process.isdecimal() or not system.is_running(int(process)):
             shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
-from pknd.base.disk import (
-    lock_file,
-    open_descriptor,
-    write_at,
-)
+from pkn_system import system
 from pknd.storage.store.errors import HomeInUse
 
 LOCK_NAME = "lock"
@@ -19,21 +16,24 @@ class HomeLock:
     """A lock held from construction until `release`. Raises HomeInUse if another process holds it."""
 
     def __init__(self, home: Path) -> None:
-        self._descriptor = open_descriptor(home / LOCK_NAME, os.O_RDWR | os.O_CREAT)
+        self._descriptor = system.open_descriptor(home / LOCK_NAME, os.O_RDWR | os.O_CREAT)
         try:
-            lock_file(self._descriptor)
+            system.lock_file(self._descriptor)
         except BlockingIOError as error:
             holder = os.read(self._descriptor, 20).decode("ascii", errors="replace").strip() or "unknown"
-            self.release()
+            os.close(self._descriptor)
             raise HomeInUse(home, holder) from error
         except OSError:
-            self.release()
+            os.close(self._descriptor)
             raise
         os.ftruncate(self._descriptor, 0)
-        write_at(self._descriptor, str(os.getpid()).encode("ascii"), 0)
+        system.write_at(self._descriptor, str(os.getpid()).encode("ascii"), 0)
 
     def release(self) -> None:
         """Release the lock. Repeated calls are harmless."""
         if self._descriptor >= 0:
+            # Another process will get this number.
+            with suppress(OSError):
+                os.ftruncate(self._descriptor, 0)
             os.close(self._descriptor)
             self._descriptor = -1

@@ -11,8 +11,8 @@ from concurrent.futures import Future
 from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
+from pkn_system import system
 from pknd.base import log
-from pknd.base.threads import stand_back
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
@@ -81,7 +81,7 @@ class Maintenance:
 
     def _begin(self, work: Callable[[], None], name: str) -> None:
         def run() -> None:
-            stand_back()
+            system.lower_thread_priority()
             work()
 
         self._threads = [thread for thread in self._threads if thread.is_alive()]

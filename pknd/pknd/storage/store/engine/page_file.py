@@ -6,12 +6,7 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from pknd.base.disk import (
-    open_descriptor,
-    read_at,
-    sync_file,
-    write_at,
-)
+from pkn_system import system
 from pknd.storage.store.engine.pages import Layout, is_tree, kind_in_map, unused_parts
 
 PIECE_BYTES = 4 * 1024 * 1024
@@ -25,7 +20,7 @@ class PageFile:
     """
 
     def __init__(self, path: Path) -> None:
-        self._descriptor = open_descriptor(path, os.O_RDWR)
+        self._descriptor = system.open_descriptor(path, os.O_RDWR)
 
     def close(self) -> None:
         if self._descriptor >= 0:
@@ -46,7 +41,7 @@ class PageFile:
         for place, page, parts in self._pages(begin):
             for first, last in parts:
                 if page.count(0, first, last) != last - first:
-                    write_at(self._descriptor, bytes(last - first), place + first)
+                    system.write_at(self._descriptor, bytes(last - first), place + first)
             end = place + len(page)
         return end
 
@@ -66,13 +61,13 @@ class PageFile:
 
     def sync(self) -> None:
         """Flush the erased bytes to disk."""
-        sync_file(self._descriptor)
+        system.sync_file(self._descriptor)
 
     def _pages(self, begin: int) -> Iterator[tuple[int, bytes, list[tuple[int, int]]]]:
         """Yield offset, bytes and unused ranges of each page in a piece."""
-        layout = Layout.of(read_at(self._descriptor, 100, 0))
+        layout = Layout.of(system.read_at(self._descriptor, 100, 0))
         size = layout.size
-        piece = read_at(self._descriptor, PIECE_BYTES, begin)
+        piece = system.read_at(self._descriptor, PIECE_BYTES, begin)
         entries, map_page = b"", 0
         for at in range(0, len(piece) - size + 1, size):
             number, page = (begin + at) // size + 1, piece[at : at + size]
@@ -80,7 +75,7 @@ class PageFile:
             parts: list[tuple[int, int]] = []
             if its_map is not None and its_map != number and number != layout.lock_page:
                 if its_map != map_page:
-                    map_page, entries = its_map, read_at(self._descriptor, size, (its_map - 1) * size)
+                    map_page, entries = its_map, system.read_at(self._descriptor, size, (its_map - 1) * size)
                 kind = kind_in_map(layout, entries, map_page, number)
             if its_map != number and number != layout.lock_page and is_tree(kind, page):
                 parts = unused_parts(page, number, layout.usable)

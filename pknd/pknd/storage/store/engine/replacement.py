@@ -12,7 +12,7 @@ import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pknd.base.disk import sync_path
+from pkn_system import system
 
 REPAIRED_NAME = "repaired.db"
 WORK_NAME = "repairing"
@@ -39,9 +39,9 @@ def save_damaged(database: Path, *, now: int) -> Path:
     for path in (database, _beside(database, "-wal")):
         if path.exists():
             link_or_copy(path, folder / path.name)
-    sync_path(folder)
-    sync_path(parent)
-    sync_path(database.parent)
+    system.sync_path(folder)
+    system.sync_path(parent)
+    system.sync_path(database.parent)
     return folder
 
 
@@ -51,14 +51,14 @@ def link_or_copy(path: Path, target: Path) -> None:
         target.hardlink_to(path)
     except OSError:
         shutil.copy2(path, target)
-        sync_path(target)
+        system.sync_path(target)
 
 
 def put_in_place(repaired: Path, database: Path) -> None:
     """Replace the database by a repaired one, which is closed."""
-    sync_path(repaired)
+    system.sync_path(repaired)
     repaired.rename(database.with_name(REPAIRED_NAME))
-    sync_path(database.parent)
+    system.sync_path(database.parent)
     finish_replacing(database)
 
 
@@ -71,9 +71,9 @@ def finish_replacing(database: Path) -> bool:
     if found:
         for path in (_beside(database, "-wal"), _beside(database, "-shm")):
             path.unlink(missing_ok=True)
-        sync_path(home)
+        system.sync_path(home)
         repaired.rename(database)
-        sync_path(home)
+        system.sync_path(home)
     if (home / WORK_NAME).exists():
         shutil.rmtree(home / WORK_NAME)
     return found

@@ -1,15 +1,11 @@
-"""Location of the home, by the same rule as the daemon's."""
+"""Location of the home."""
 
 from __future__ import annotations
 
 import os
-import sys
 from pathlib import Path
 
-from pkn_client.system import user_id
-from pkn_protocol.control.socket_rules import socket_path
-
-_USUAL_FOLDERS = {"linux": "~/.local/share/pkn", "darwin": "~/Library/Application Support/pkn"}
+from pkn_system import system
 
 
 def home_folder(given: str | None) -> Path:
@@ -20,14 +16,9 @@ def home_folder(given: str | None) -> Path:
 
 def _data_folder() -> str:
     # Loading platformdirs takes a tenth of a command's time, and most homes are in the usual place.
-    usual = _USUAL_FOLDERS.get(sys.platform)
+    usual = system.usual_data_folder
     if usual is not None and "XDG_DATA_HOME" not in os.environ and os.path.isdir(os.path.expanduser(usual)):  # noqa: PTH111, PTH112
         return usual
     from platformdirs import user_data_dir
 
     return user_data_dir("pkn", appauthor=False)
-
-
-def control_socket(home: Path) -> Path:
-    """Return the socket on which the daemon of a home listens for commands."""
-    return Path(socket_path(str(home), user_id()))

@@ -1,0 +1,25 @@
+"""What differs between Linux, macOS and Windows, for the command and the daemon.
+
+`interface` describes `system`. No other package asks which system it runs on. Each command loads this
+package, so its modules import what only the daemon needs where they use it.
+"""
+
+from __future__ import annotations
+
+import sys
+
+from pkn_system.interface import System
+
+system: System
+if sys.platform == "win32":
+    from pkn_system.windows import Windows
+
+    system = Windows()
+elif sys.platform == "darwin":
+    from pkn_system.macos import MacOS
+
+    system = MacOS()
+else:
+    from pkn_system.linux import Linux
+
+    system = Linux()

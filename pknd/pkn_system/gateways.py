@@ -1,0 +1,42 @@
+"""Routing tables, as each system prints them."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from ipaddress import IPv4Address
+
+_UP_WITH_GATEWAY = 0x3
+_SECONDS = 5.0
+
+
+def printed_by(*command: str) -> str:
+    """Return a program's output; nothing if it takes too long."""
+    try:
+        done = subprocess.run(command, input=b"", capture_output=True, timeout=_SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        return ""
+    return done.stdout.decode("ascii", "replace")
+
+
+def gateway_of_linux(table: str) -> str | None:
+    """Read the default route with the lowest metric from /proc/net/route."""
+    found = []
+    for line in table.splitlines()[1:]:
+        _, _, gateway, flags, _, _, metric, mask, *_ = line.split()
+        if int(mask, 16) == 0 and int(flags, 16) & _UP_WITH_GATEWAY == _UP_WITH_GATEWAY:
+            found.append((int(metric), IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
+    return str(min(found)[1]) if found else None
+
+
+def gateway_of_bsd(shown: str) -> str | None:
+    """Read the output of `route -n get default`."""
+    found = re.search(r"^\s*gateway: (\d+\.\d+\.\d+\.\d+)$", shown, re.MULTILINE)
+    return found[1] if found else None
+
+
+def gateway_of_windows(shown: str) -> str | None:
+    """Read the active default route with the lowest metric from `route print -4`, in any language."""
+    rows = re.findall(r"^ *0\.0\.0\.0 +0\.0\.0\.0 +([\d.]+) +[\d.]+ +(\d+)", shown, re.MULTILINE)
+    return str(min(rows, key=lambda row: int(row[1]))[0]) if rows else None

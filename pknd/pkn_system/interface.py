@@ -1,0 +1,240 @@
+"""What each system provides. Methods block and raise OSError. One that is not abstract has a default."""
+
+from __future__ import annotations
+
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+    from signal import Signals
+    from socket import socket
+    from subprocess import Popen
+
+Mark = Literal["link", "cloud", "hidden"]
+
+
+class Files(ABC):
+    watches_trees = False
+    """One watch reports the changes in all folders below."""
+
+    @abstractmethod
+    def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
+        """Open a file that others can still write, rename and delete.
+
+        Reading does not wait for a pipe in its place, and a new file is for its owner alone.
+        """
+
+    @abstractmethod
+    def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
+        """Read without moving the file's position. Threads may share the descriptor."""
+
+    @abstractmethod
+    def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
+        """Write as `read_at` reads, and return the number of bytes."""
+
+    @abstractmethod
+    def lock_file(self, descriptor: int) -> None:
+        """Lock a file until it is closed; it stays readable. Raises BlockingIOError if it is locked."""
+
+    def sync_file(self, descriptor: int) -> None:
+        """Wait until a file that is open for writing is on disk."""
+        os.fsync(descriptor)
+
+    @abstractmethod
+    def sync_path(self, path: Path) -> None:
+        """Wait until a file, or the names in a folder, are on disk."""
+
+    def drop_cached(self, descriptor: int) -> None:
+        """Forget what memory holds of a synced file, so that reading it reads the disk."""
+
+    def rename(self, source: Path, target: Path) -> None:
+        """Rename a file or folder in one step. A file at `target` is replaced."""
+        source.replace(target)
+
+    def delete(self, path: Path) -> None:
+        """Delete a file, if it exists."""
+        path.unlink(missing_ok=True)
+
+    def real_folder(self, path: Path) -> Path:
+        """Return a folder's path without links, in the letter case that the disk has."""
+        return Path(os.path.realpath(path))
+
+    def real_name(self, folder: Path, name: str) -> str:
+        """Return a file's name in the letter case that the disk has."""
+        return name
+
+    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
+        """Tell whether an entry leads elsewhere, is downloaded when it is read, or is flagged as hidden."""
+        return "link" if entry.is_symlink() else None
+
+    @abstractmethod
+    def silent_volume(self, path: Path) -> str | None:
+        """Return the type of a path's file system if its changes may come without events."""
+
+
+class Privacy(ABC):
+    @abstractmethod
+    def user_id(self) -> int | str:
+        """Return the system's id of the user."""
+
+    @abstractmethod
+    def is_own(self, path: Path) -> bool:
+        """Tell whether a file or folder belongs to the user."""
+
+    @abstractmethod
+    def is_private(self, path: Path) -> bool:
+        """Tell whether only the user and administrators have any right to a file or folder."""
+
+    @abstractmethod
+    def make_private(self, folder: Path) -> None:
+        """Keep other users out of a folder and all within."""
+
+    @abstractmethod
+    def privacy_command(self, file: Path) -> str:
+        """Return what the user types to make a file of the home private."""
+
+    def keep_new_files_private(self) -> None:
+        """Let only the user read what this process makes, where rights are not inherited from the folder."""
+
+
+class Processes(ABC):
+    @abstractmethod
+    def start_apart(
+        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+    ) -> Popen[bytes]:
+        """Start a process that neither Ctrl-C nor the end of the terminal reaches, in the root folder."""
+
+    @abstractmethod
+    def is_running(self, pid: int) -> bool:
+        """Tell whether a process of this user has the number."""
+
+    def command_line(self, pid: int) -> str | None:
+        """Return the arguments of a process; None if the system does not tell."""
+        import psutil
+
+        try:
+            return " ".join(psutil.Process(pid).cmdline())
+        except (psutil.Error, OSError):
+            return None
+
+    @abstractmethod
+    def kill_command(self, pid: int, *, force: bool = False) -> str:
+        """Return what the user types to end a process."""
+
+    def prepare_daemon(self, open_files: int) -> None:
+        """Set up the heap of a long-running process, and allow it so many open files."""
+
+    @abstractmethod
+    def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
+        """Call `handle` on the loop whenever the process is asked to end."""
+
+    def ignore_interrupts(self) -> None:
+        """Leave Ctrl-C to the main thread."""
+
+    @abstractmethod
+    def lower_priority(self, niceness: int) -> None:
+        """Let this process yield to the user's work: from 1, a little, to 19, wholly."""
+
+    def lower_thread_priority(self) -> None:
+        """Let the calling thread yield to the others."""
+
+    def usable_cores(self) -> int:
+        """Count the cores that this process may use, which may be fewer than there are."""
+        return os.cpu_count() or 1
+
+    def trim_heap(self) -> None:
+        """Give the C heap's free pages back."""
+
+    @abstractmethod
+    def confine(self, memory_bytes: int) -> None:
+        """Limit this process's memory, and give up what rights it can (SECURITY.md)."""
+
+    @abstractmethod
+    def end_in_seconds(self, seconds: int) -> None:
+        """End this process after a time, whatever it does. 0 calls that off."""
+
+
+class ControlListener(ABC):
+    """The daemon's end of the control channel."""
+
+    socket: socket
+    proof: Mapping[str, str] = {}
+    """Headers for an admitted client, by which it knows the daemon."""
+
+    @abstractmethod
+    def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
+        """Raise UnsafeSocket unless a request on this socket comes from the user."""
+
+
+class Network(ABC):
+    authorities_in_file = False
+    """OpenSSL's file of certificate authorities is the system's own list."""
+
+    @abstractmethod
+    def control_path(self, home: Path) -> Path:
+        """Return the file by which commands find the daemon of a home."""
+
+    @abstractmethod
+    def listen_for_control(self, path: Path) -> ControlListener:
+        """Listen in place of a dead daemon. Raises UnsafeSocket, and FileExistsError for a foreign file."""
+
+    @abstractmethod
+    def connect_to_control(self, path: Path, seconds: float) -> tuple[socket, Mapping[str, str]]:
+        """Connect to the user's own daemon. Return the socket, and headers that each request needs.
+
+        Raises UnsafeSocket; without a daemon FileNotFoundError or ConnectionRefusedError.
+        """
+
+    def new_event_loop(self) -> AbstractEventLoop:
+        """Make a loop that has `add_reader` and takes duplicated sockets. It may lack subprocesses."""
+        import asyncio
+
+        return asyncio.SelectorEventLoop()
+
+    def allow_rebinding(self, listener: socket) -> None:
+        """Let a listener take a port whose last connections are still closing, but no port in use."""
+
+    @abstractmethod
+    def share_port(self, connection: socket) -> None:
+        """Let several sockets connect from one port."""
+
+    @abstractmethod
+    def gateway(self) -> str | None:
+        """Return the IPv4 address of the default route's router."""
+
+    @abstractmethod
+    def firewalls(self, root: Path) -> Iterator[str]:
+        """Name the active firewalls. Their rules are for administrators to read."""
+
+
+class Desktop(ABC):
+    service_manager: Literal["systemd", "launchd", "startup"]
+    usual_data_folder: str | None = None
+    """Where platformdirs puts a home unless it is told otherwise."""
+
+    def prepare_streams(self) -> None:
+        """Make the standard streams take any character, and a terminal take escape sequences."""
+
+    @abstractmethod
+    def terminal_name(self, descriptor: int) -> str:
+        """Return a file name for a terminal that no later terminal gets."""
+
+    @abstractmethod
+    def shell_word(self, text: str) -> str:
+        """Quote a text as one word of the user's shell."""
+
+    def typed_paths(self, word: str) -> list[str]:
+        """Expand `~` and wildcards in an argument, where the shell leaves that to programs."""
+        return [word]
+
+    @abstractmethod
+    def file_opener(self) -> Callable[[Path], None]:
+        """Return a function that shows a file in its usual program. Raises FileNotFoundError without one."""
+
+
+class System(Files, Privacy, Processes, Network, Desktop):
+    """All parts together."""

@@ -1,0 +1,105 @@
+"""Linux."""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
+
+from pkn_system.posix import Posix
+
+_THREAD_NICENESS = 5
+"""A third of the weight of the event loop's thread: new records wait less while large contents are read."""
+_ARENAS = -8
+"""`M_ARENA_MAX` of glibc's malloc.h."""
+_SILENT = ("nfs", "cifs", "smb", "9p", "afs", "ceph", "glusterfs", "davfs", "vboxsf", "vmhgfs", "fuse.")
+"""Beginnings of types of file systems that other machines write to."""
+_LOCAL = ("fuse.ext", "fuse.ntfs", "fuse.exfat", "fuse.gocryptfs", "fuse.encfs", "fuse.mergerfs")
+
+
+class Linux(Posix):
+    authorities_in_file = True
+    service_manager = "systemd"
+    usual_data_folder = "~/.local/share/pkn"
+    _opener = "xdg-open"
+
+    def drop_cached(self, descriptor: int) -> None:
+        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def silent_volume(self, path: Path) -> str | None:
+        try:
+            mounts = Path("/proc/self/mounts").read_bytes().splitlines()
+        except OSError:
+            return None
+        best, kind = b"", ""
+        folder = os.fsencode(path)
+        for line in mounts:
+            _, place, found, *_ = line.split(b" ")
+            # Spaces and the like are octal escapes there.
+            place = place.replace(b"\\040", b" ").replace(b"\\011", b"\t").replace(b"\\134", b"\\")
+            inside = place == b"/" or folder == place or folder.startswith(place + b"/")
+            if inside and len(place) >= len(best):
+                best, kind = place, found.decode("ascii", "replace")
+        return kind if kind.startswith(_SILENT) and not kind.startswith(_LOCAL) else None
+
+    def is_running(self, pid: int) -> bool:
+        # A zombie waits to be collected, which in a container without an init may take for ever.
+        return super().is_running(pid) and _stat_field(pid, 3) != "Z"
+
+    def command_line(self, pid: int) -> str | None:
+        try:
+            return os.fsdecode(Path(f"/proc/{pid}/cmdline").read_bytes()).replace("\0", " ")
+        except OSError:
+            return None
+
+    def prepare_daemon(self, open_files: int) -> None:
+        super().prepare_daemon(open_files)
+        # A heap for each thread would keep 2 to 3 MiB unused, and the interpreter runs one at a time.
+        _call_glibc("mallopt", _ARENAS, 1)
+
+    def lower_thread_priority(self) -> None:
+        with suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), _THREAD_NICENESS)
+
+    def usable_cores(self) -> int:
+        return len(os.sched_getaffinity(0))
+
+    def trim_heap(self) -> None:
+        _call_glibc("malloc_trim", 0)
+
+    def gateway(self) -> str | None:
+        from pkn_system.gateways import gateway_of_linux
+
+        return gateway_of_linux(Path("/proc/net/route").read_text("ascii", "replace"))
+
+    def firewalls(self, root: Path) -> Iterator[str]:
+        ufw = root / "etc" / "ufw" / "ufw.conf"
+        if ufw.exists() and "ENABLED=yes" in ufw.read_text("utf-8", "replace").split():
+            yield "ufw"
+        if any((root / "run" / name).exists() for name in ("firewalld", "firewalld.pid")):
+            yield "firewalld"
+
+    def terminal_name(self, descriptor: int) -> str:
+        # With the session's start, since names and process ids are used again.
+        return f"{super().terminal_name(descriptor)}-{_stat_field(os.getsid(0), 22)}"
+
+
+def _call_glibc(name: str, *arguments: int) -> None:
+    """Call a function that other C libraries may lack."""
+    import ctypes
+
+    if (function := getattr(ctypes.CDLL(None), name, None)) is not None:
+        function(*arguments)
+
+
+def _stat_field(pid: int, number: int) -> str:
+    """Read a field by its number in proc(5); empty without /proc. Field 2 may hold spaces and parentheses."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text("ascii", "replace").rpartition(")")[2].split()[number - 3]
+    except (OSError, IndexError):
+        return ""

@@ -1,0 +1,93 @@
+"""macOS."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+assert sys.platform == "darwin"
+
+from pkn_system.interface import Mark
+from pkn_system.posix import Posix
+
+_PATH_BYTES = 1024
+"""MAXPATHLEN, which is what F_GETPATH fills."""
+_DATALESS = 0x40000000
+"""SF_DATALESS: the content is in the cloud, and reading it would fetch it."""
+_SILENT = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
+"""Beginnings of types of file systems that other machines write to."""
+_FIREWALL = "/usr/libexec/ApplicationFirewall/socketfilterfw"
+
+
+class MacOS(Posix):
+    watches_trees = True
+    service_manager = "launchd"
+    usual_data_folder = "~/Library/Application Support/pkn"
+    _opener = "open"
+
+    def sync_file(self, descriptor: int) -> None:
+        try:
+            # fsync(2) leaves the data in the drive's cache.
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+        except OSError:
+            # Network and FAT volumes do not know the command.
+            os.fsync(descriptor)
+
+    def real_folder(self, path: Path) -> Path:
+        real = super().real_folder(path)
+        with suppress(OSError):
+            descriptor = self.open_descriptor(real)
+            try:
+                found = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(_PATH_BYTES))
+            finally:
+                os.close(descriptor)
+            return Path(os.fsdecode(found.partition(b"\0")[0]))
+        return real
+
+    def real_name(self, folder: Path, name: str) -> str:
+        try:
+            about = os.lstat(folder / name)
+            names = os.listdir(folder)  # noqa: PTH208 - names alone
+            if name in names:
+                return name
+            alike = [one for one in names if one.casefold() == name.casefold()]
+            return next((one for one in alike if os.path.samestat(os.lstat(folder / one), about)), name)
+        except OSError:
+            return name
+
+    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
+        with suppress(OSError):
+            if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _DATALESS:
+                return "cloud"
+        return super().mark_of(entry)
+
+    def silent_volume(self, path: Path) -> str | None:
+        import psutil
+
+        above = [one for one in psutil.disk_partitions(all=True) if path.is_relative_to(one.mountpoint)]
+        nearest = max(above, key=lambda one: len(one.mountpoint), default=None)
+        return nearest.fstype if nearest is not None and nearest.fstype.startswith(_SILENT) else None
+
+    def confine(self, memory_bytes: int) -> None:
+        import psutil
+
+        # The kernel refuses a limit below what is mapped, and the shared libraries alone map many gigabytes.
+        super().confine(psutil.Process().memory_info().vms + memory_bytes)
+
+    def gateway(self) -> str | None:
+        from pkn_system.gateways import gateway_of_bsd, printed_by
+
+        return gateway_of_bsd(printed_by("/sbin/route", "-n", "get", "default"))
+
+    def firewalls(self, root: Path) -> Iterator[str]:
+        import subprocess
+
+        if (
+            b"enabled"
+            in subprocess.run([_FIREWALL, "--getglobalstate"], capture_output=True, check=False).stdout
+        ):
+            yield "macOS"

@@ -1,0 +1,200 @@
+"""What Linux and macOS have in common."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import signal
+import socket
+import stat
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from pkn_protocol.control.socket_rules import FOLDER_MODE, check_folder, check_peer, socket_path
+from pkn_system.interface import ControlListener, System
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+    from subprocess import Popen
+
+assert sys.platform != "win32"
+
+_OTHERS = stat.S_IRWXG | stat.S_IRWXO
+_SOCKET_UMASK = 0o177
+
+
+class Posix(System):
+    _opener: str
+
+    def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
+        flags |= (os.O_NONBLOCK if flags == os.O_RDONLY else 0) | (0 if follow_link else os.O_NOFOLLOW)
+        return os.open(path, flags, 0o600)
+
+    def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
+        return os.pread(descriptor, count, offset)
+
+    def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
+        return os.pwrite(descriptor, data, offset)
+
+    def lock_file(self, descriptor: int) -> None:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def sync_path(self, path: Path) -> None:
+        descriptor = self.open_descriptor(path)
+        try:
+            self.sync_file(descriptor)
+        finally:
+            os.close(descriptor)
+
+    def user_id(self) -> int:
+        return os.geteuid()
+
+    def is_own(self, path: Path) -> bool:
+        return path.stat().st_uid == os.geteuid()
+
+    def is_private(self, path: Path) -> bool:
+        return self.is_own(path) and not path.stat().st_mode & _OTHERS
+
+    def make_private(self, folder: Path) -> None:
+        folder.chmod(FOLDER_MODE)
+
+    def privacy_command(self, file: Path) -> str:
+        return f"chmod 600 {self.shell_word(str(file))}"
+
+    def keep_new_files_private(self) -> None:
+        os.umask(_OTHERS)
+
+    def start_apart(
+        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+    ) -> Popen[bytes]:
+        from subprocess import Popen
+
+        return Popen(command, cwd="/", env=environment, start_new_session=True, text=False, **streams)
+
+    def is_running(self, pid: int) -> bool:
+        try:
+            os.kill(pid, 0)
+        except (OSError, OverflowError):
+            return False
+        return True
+
+    def kill_command(self, pid: int, *, force: bool = False) -> str:
+        return f"kill -9 {pid}" if force else f"kill {pid}"
+
+    def prepare_daemon(self, open_files: int) -> None:
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if 0 <= soft < open_files:
+            wanted = open_files if hard == resource.RLIM_INFINITY else min(hard, open_files)
+            with suppress(OSError, ValueError):
+                resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+
+    def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(number, handle, number)
+
+    def ignore_interrupts(self) -> None:
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+
+    def lower_priority(self, niceness: int) -> None:
+        os.nice(niceness)
+
+    def confine(self, memory_bytes: int) -> None:
+        import resource
+
+        forbidden = (resource.RLIMIT_CORE, resource.RLIMIT_FSIZE, resource.RLIMIT_NPROC)
+        for limit, value in {resource.RLIMIT_AS: memory_bytes, **dict.fromkeys(forbidden, 0)}.items():
+            with suppress(ValueError, OSError):  # a lower limit holds already
+                resource.setrlimit(limit, (value, value))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
+
+    def end_in_seconds(self, seconds: int) -> None:
+        signal.alarm(seconds)
+
+    def control_path(self, home: Path) -> Path:
+        return Path(socket_path(str(home), os.geteuid()))
+
+    def listen_for_control(self, path: Path) -> ControlListener:
+        return _UnixListener(path)
+
+    def connect_to_control(self, path: Path, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
+        path.lstat()
+        _check_folder(path.parent)
+        with ExitStack() as on_failure:
+            connection = on_failure.enter_context(socket.socket(socket.AF_UNIX))
+            connection.settimeout(seconds)
+            connection.connect(str(path))
+            check_peer(sys.platform, connection.getsockopt, os.geteuid())
+            on_failure.pop_all()
+        return connection, {}
+
+    def allow_rebinding(self, listener: socket.socket) -> None:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+
+    def share_port(self, connection: socket.socket) -> None:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+
+    def terminal_name(self, descriptor: int) -> str:
+        device = os.ttyname(descriptor).removeprefix("/dev/").replace("/", "-")
+        return f"{device}-{os.getsid(0)}"
+
+    def shell_word(self, text: str) -> str:
+        import shlex
+
+        try:
+            text.encode("utf-8")
+        except UnicodeEncodeError:
+            # A terminal would not hand back the bytes of such a name.
+            octal = "".join(f"\\{byte:03o}" for byte in os.fsencode(text))
+            return f"\"$(printf '{octal}')\""
+        return shlex.quote(text)
+
+    def file_opener(self) -> Callable[[Path], None]:
+        import shutil
+        import subprocess
+
+        if (program := shutil.which(self._opener)) is None:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), self._opener)
+
+        def show(path: Path) -> None:
+            # In the background: some of these programs run until the user closes their window.
+            script = '"$0" "$1" </dev/null >/dev/null 2>&1 &'
+            subprocess.run(["/bin/sh", "-c", script, program, path], check=False)
+
+        return show
+
+
+class _UnixListener(ControlListener):
+    """A socket of mode 0600 from its first moment, in a folder that the user owns."""
+
+    def __init__(self, path: Path) -> None:
+        with suppress(FileExistsError):
+            path.parent.mkdir(mode=FOLDER_MODE)
+        _check_folder(path.parent)
+        if os.path.lexists(path):
+            if not stat.S_ISSOCK(path.lstat().st_mode):
+                raise FileExistsError(path)
+            path.unlink()
+        self.socket = socket.socket(socket.AF_UNIX)
+        before = os.umask(_SOCKET_UMASK)
+        try:
+            self.socket.bind(str(path))
+        except OSError:
+            self.socket.close()
+            raise
+        finally:
+            os.umask(before)
+
+    def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
+        check_peer(sys.platform, connection.getsockopt, os.geteuid())
+
+
+def _check_folder(folder: Path) -> None:
+    about = folder.lstat()
+    is_link = not stat.S_ISDIR(about.st_mode)
+    check_folder(str(folder), mode=about.st_mode, owner=about.st_uid, is_link=is_link, user_id=os.geteuid())

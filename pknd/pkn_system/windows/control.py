@@ -1,0 +1,84 @@
+"""The control channel: a port on loopback, and two secrets in a file that only the user can read.
+
+Python has no Unix sockets here, and named pipes need the event loop that cannot hand sockets on. Each request
+carries the `token`, and each reply to one the `proof`. A client waits for the proof before it says anything
+else, since another user may have taken the port of a daemon that was killed. Both are new for each run.
+"""
+
+from __future__ import annotations
+
+import hmac
+import json
+import os
+import socket
+import sys
+from collections.abc import Mapping
+from contextlib import ExitStack
+from itertools import takewhile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pkn_protocol.control.socket_rules import UnsafeSocket
+from pkn_system.interface import ControlListener, Files, Privacy
+
+assert sys.platform == "win32"
+
+_HOST = "127.0.0.1"
+_PROOF_HEADER = "Pkn-Proof"
+_SECRET_BYTES = 32
+_MOST_LINES = 32
+_LINE_BYTES = 64 * 1024
+
+
+class Address(NamedTuple):
+    pid: int
+    port: int
+    token: str
+    proof: str
+
+
+class LoopbackListener(ControlListener):
+    def __init__(self, path: Path, files: Files) -> None:
+        token, proof = (os.urandom(_SECRET_BYTES).hex() for _ in range(2))
+        self._authorization = f"Bearer {token}"
+        self.proof = {_PROOF_HEADER: proof}
+        with ExitStack() as on_failure:
+            self.socket = on_failure.enter_context(socket.socket())
+            self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
+            self.socket.bind((_HOST, 0))
+            self.socket.listen()
+            files.delete(path)
+            with open(path, "x", encoding="ascii", opener=files.open_descriptor) as file:
+                json.dump(Address(os.getpid(), self.socket.getsockname()[1], token, proof)._asdict(), file)
+            on_failure.pop_all()
+
+    def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
+        given = headers.get("Authorization", "")
+        if not (given.isascii() and hmac.compare_digest(given, self._authorization)):
+            raise UnsafeSocket("the request lacks the token")
+
+
+def read_address(path: Path, privacy: Privacy) -> Address:
+    try:
+        written = json.loads(path.read_bytes())
+        address = Address(*(written[name] for name in Address._fields))
+    except (ValueError, KeyError, TypeError) as error:
+        raise ConnectionRefusedError("the daemon has not written its address yet") from error
+    if not privacy.is_private(path):
+        raise UnsafeSocket(f"other users can open {path}")
+    return address
+
+
+def connect(address: Address, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
+    authorization = f"Bearer {address.token}"
+    with ExitStack() as on_failure:
+        connection = on_failure.enter_context(socket.create_connection((_HOST, address.port), seconds))
+        connection.sendall(
+            f"HEAD /v1/ HTTP/1.1\r\nHost: pkn\r\nAuthorization: {authorization}\r\n\r\n".encode()
+        )
+        with connection.makefile("rb") as reply:
+            head = list(takewhile(bool, (reply.readline(_LINE_BYTES).strip() for _ in range(_MOST_LINES))))
+        if not any(hmac.compare_digest(line, f"{_PROOF_HEADER}: {address.proof}".encode()) for line in head):
+            raise ConnectionRefusedError("another program has the port")
+        on_failure.pop_all()
+    return connection, {"Authorization": authorization}

@@ -1,0 +1,60 @@
+"""The console and the shells."""
+
+from __future__ import annotations
+
+import glob
+import io
+import os
+import re
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+assert sys.platform == "win32"
+
+import pywintypes
+import win32console
+
+from pkn_system.interface import Desktop
+from pkn_system.windows.errors import os_errors
+
+_ESCAPE_SEQUENCES = 0x4
+"""ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
+
+
+class WindowsDesktop(Desktop):
+    service_manager = "startup"
+
+    def prepare_streams(self) -> None:
+        # Pipes and files would get the old code page, and other line ends than a note has.
+        for stream in (sys.stdin, sys.stdout, sys.stderr):
+            if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
+                stream.reconfigure(encoding="utf-8", errors=stream.errors, newline="\n")
+        for number in (win32console.STD_OUTPUT_HANDLE, win32console.STD_ERROR_HANDLE):
+            with suppress(pywintypes.error):  # it is no console
+                if console := win32console.GetStdHandle(number):
+                    console.SetConsoleMode(console.GetConsoleMode() | _ESCAPE_SEQUENCES)
+
+    @os_errors()
+    def terminal_name(self, descriptor: int) -> str:
+        # The last process in the list is the shell that opened the console.
+        return f"console-{int(win32console.GetConsoleWindow())}-{win32console.GetConsoleProcessList()[-1]}"
+
+    def shell_word(self, text: str) -> str:
+        if re.fullmatch(r"[\w+=:./\\-]+", text):
+            return text
+        if not re.search(r'[$`"“”„]|\\$', text):
+            return f'"{text}"'
+        # No quoting of these suits cmd.exe too. This is PowerShell's.
+        return "'" + re.sub("['‘’‚‛]", r"\g<0>\g<0>", text) + "'"
+
+    def typed_paths(self, word: str) -> list[str]:
+        if re.match(r"~([/\\]|$)", word):
+            word = str(Path(word).expanduser())
+        # Brackets are common in names, and no wildcard here.
+        found = glob.glob(word.replace("[", "[[]")) if re.search(r"[*?]", word) else []  # noqa: PTH207
+        return sorted(found) or [word]
+
+    def file_opener(self) -> Callable[[Path], None]:
+        return os.startfile

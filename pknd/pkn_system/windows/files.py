@@ -1,0 +1,162 @@
+"""Files. A program that has one open decides here whether others may read, rename or delete it."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+assert sys.platform == "win32"
+
+import msvcrt
+
+import win32file
+import winerror
+
+from pkn_system.interface import Files, Mark
+from pkn_system.windows.errors import os_errors
+from pkn_system.windows.privacy import private_file
+
+_SHARED = win32file.FILE_SHARE_READ | win32file.FILE_SHARE_WRITE | win32file.FILE_SHARE_DELETE
+_ACCESS = {
+    os.O_RDONLY: win32file.GENERIC_READ,
+    os.O_WRONLY: win32file.GENERIC_WRITE | 0x80,  # FILE_READ_ATTRIBUTES, for fstat
+    os.O_RDWR: win32file.GENERIC_READ | win32file.GENERIC_WRITE,
+}
+_CREATION = {
+    0: win32file.OPEN_EXISTING,
+    os.O_CREAT: win32file.OPEN_ALWAYS,
+    os.O_CREAT | os.O_EXCL: win32file.CREATE_NEW,
+    os.O_CREAT | os.O_TRUNC: win32file.CREATE_ALWAYS,
+}
+_IN_THE_CLOUD = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
+"""With FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive sets."""
+_LOCKED_BYTE = 1 << 30
+"""Far behind the content, since others cannot read locked bytes."""
+_PAUSE_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
+"""Virus scanners and the search index hold a new file open for a moment."""
+_NO_FOLDER_SYNC = frozenset(
+    {
+        winerror.ERROR_ACCESS_DENIED,
+        winerror.ERROR_INVALID_FUNCTION,
+        winerror.ERROR_INVALID_PARAMETER,
+        winerror.ERROR_NOT_SUPPORTED,
+        winerror.ERROR_SHARING_VIOLATION,
+    }
+)
+_POSITIONS = tuple(threading.Lock() for _ in range(256))
+
+
+class WindowsFiles(Files):
+    # A watched folder would also keep the user from renaming those above it.
+    watches_trees = True
+
+    def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
+        if not follow_link and Path(path).is_symlink():
+            raise OSError(errno.ELOOP, "Is a link", str(path))
+        return msvcrt.open_osfhandle(_handle(path, flags).Detach(), flags & os.O_APPEND | os.O_NOINHERIT)
+
+    def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
+        with _position(descriptor, offset):
+            return os.read(descriptor, count)
+
+    def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
+        with _position(descriptor, offset):
+            return os.write(descriptor, data)
+
+    def lock_file(self, descriptor: int) -> None:
+        try:
+            with _position(descriptor, _LOCKED_BYTE):
+                msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
+        except PermissionError as error:
+            raise BlockingIOError(errno.EAGAIN, "The file is locked") from error
+
+    def sync_path(self, path: Path) -> None:
+        def flush() -> None:
+            with closing(_handle(path, os.O_WRONLY)) as handle, os_errors(path):
+                win32file.FlushFileBuffers(handle)
+
+        if not path.is_dir():
+            _patiently(flush)
+            return
+        try:
+            flush()
+        except OSError as error:
+            # Network drives flush no folder. `rename` has written its names through.
+            if error.winerror not in _NO_FOLDER_SYNC:
+                raise
+
+    def rename(self, source: Path, target: Path) -> None:
+        @os_errors(target)
+        def move() -> None:
+            flags = win32file.MOVEFILE_REPLACE_EXISTING | win32file.MOVEFILE_WRITE_THROUGH
+            win32file.MoveFileExW(_any_length(source), _any_length(target), flags)
+
+        _patiently(move)
+
+    def delete(self, path: Path) -> None:
+        _patiently(lambda: path.unlink(missing_ok=True))
+
+    def real_name(self, folder: Path, name: str) -> str:
+        real = self.real_folder(folder / name).name
+        return real if real.casefold() == name.casefold() else name
+
+    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
+        about = entry.stat(follow_symlinks=False)
+        if about.st_reparse_tag in (stat.IO_REPARSE_TAG_SYMLINK, stat.IO_REPARSE_TAG_MOUNT_POINT):
+            return "link"
+        if about.st_file_attributes & _IN_THE_CLOUD and entry.is_file():
+            return "cloud"
+        return "hidden" if about.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN else None
+
+    def silent_volume(self, path: Path) -> str | None:
+        return "network" if win32file.GetDriveTypeW(path.anchor) == win32file.DRIVE_REMOTE else None
+
+
+def _handle(path: Path | str, flags: int) -> Any:
+    """Open a file or folder. Python's own `open` would keep Word from saving it, and us from erasing it."""
+    with os_errors(path):
+        return win32file.CreateFileW(
+            _any_length(path),
+            _ACCESS[flags & (os.O_WRONLY | os.O_RDWR)],
+            _SHARED,
+            private_file(),
+            _CREATION[flags & (os.O_CREAT | os.O_EXCL | os.O_TRUNC)],
+            win32file.FILE_FLAG_BACKUP_SEMANTICS,
+            None,
+        )
+
+
+def _any_length(path: Path | str) -> str:
+    """Spell a path so that it may be longer than 260 characters."""
+    whole = os.path.abspath(path)  # noqa: PTH100 - such a path may hold no ".."
+    if whole.startswith(("\\\\?\\", "\\\\.\\")):
+        return whole
+    return f"\\\\?\\UNC{whole[1:]}" if whole.startswith("\\\\") else f"\\\\?\\{whole}"
+
+
+@contextmanager
+def _position(descriptor: int, offset: int) -> Iterator[None]:
+    with _POSITIONS[descriptor % len(_POSITIONS)]:
+        before = os.lseek(descriptor, 0, os.SEEK_CUR)
+        os.lseek(descriptor, offset, os.SEEK_SET)
+        try:
+            yield
+        finally:
+            os.lseek(descriptor, before, os.SEEK_SET)
+
+
+def _patiently(act: Callable[[], None]) -> None:
+    for seconds in _PAUSE_SECONDS:
+        try:
+            return act()
+        except PermissionError:
+            time.sleep(seconds)
+    return act()

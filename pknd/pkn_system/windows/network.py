@@ -1,0 +1,65 @@
+"""Sockets, routes and the firewall."""
+
+from __future__ import annotations
+
+import socket
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+assert sys.platform == "win32"
+
+import winreg
+
+import win32api
+
+from pkn_system.interface import ControlListener, Files, Network, Privacy, Processes
+from pkn_system.windows import control
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+
+_FIREWALL = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
+
+
+class WindowsNetwork(Files, Privacy, Processes, Network):
+    def control_path(self, home: Path) -> Path:
+        return home / "control.json"
+
+    def listen_for_control(self, path: Path) -> ControlListener:
+        return control.LoopbackListener(path, self)
+
+    def connect_to_control(self, path: Path, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
+        address = control.read_address(path, self)
+        # Windows takes two seconds to say that a port is closed.
+        if not self.is_running(address.pid):
+            raise ConnectionRefusedError("the daemon has ended")
+        return control.connect(address, seconds)
+
+    def new_event_loop(self) -> AbstractEventLoop:
+        import asyncio
+
+        from pkn_system.windows.selector import WideSelector
+
+        # The usual loop ties a socket to its completion port for good, so it cannot be handed on.
+        return asyncio.SelectorEventLoop(WideSelector())
+
+    def share_port(self, connection: socket.socket) -> None:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+
+    def gateway(self) -> str | None:
+        from pkn_system.gateways import gateway_of_windows, printed_by
+
+        return gateway_of_windows(printed_by(f"{win32api.GetSystemDirectory()}\\route.exe", "print", "-4"))
+
+    def firewalls(self, root: Path) -> Iterator[str]:
+        for profile in ("StandardProfile", "DomainProfile", "PublicProfile"):
+            with (
+                suppress(OSError),
+                winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, f"{_FIREWALL}\\{profile}") as key,
+            ):
+                if winreg.QueryValueEx(key, "EnableFirewall")[0]:
+                    yield "Windows"
+                    return

@@ -1,0 +1,96 @@
+"""Owners and access control lists."""
+
+from __future__ import annotations
+
+import sys
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+assert sys.platform == "win32"
+
+import pywintypes
+import win32api
+import win32security
+
+from pkn_system.interface import Privacy
+from pkn_system.windows.errors import os_errors
+
+_ADMINISTRATORS = "S-1-5-32-544"
+_HARMLESS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
+"""With the system itself, and two placeholders for the owner."""
+_LABEL_INFORMATION = 0x10
+_CLOSED_TO_CONFINED = "S:(ML;OICI;NWNR;;;ME)"
+"""A process below medium integrity may neither write nor read."""
+
+
+class WindowsPrivacy(Privacy):
+    def user_id(self) -> str:
+        return _user()
+
+    def is_own(self, path: Path) -> bool:
+        owner = _security_of(path).GetSecurityDescriptorOwner()
+        # What a user makes "as administrator" belongs to that group.
+        return owner is not None and win32security.ConvertSidToStringSid(owner) in (_user(), _ADMINISTRATORS)
+
+    def is_private(self, path: Path) -> bool:
+        rights = _security_of(path).GetSecurityDescriptorDacl()
+        if rights is None or not self.is_own(path):
+            return False
+        allowed = {
+            win32security.ConvertSidToStringSid(who)
+            for (kind, _), *_, who in map(rights.GetAce, range(rights.GetAceCount()))
+            if kind != win32security.ACCESS_DENIED_ACE_TYPE
+        }
+        return allowed <= {_user(), *_HARMLESS}
+
+    def make_private(self, folder: Path) -> None:
+        wanted = _parsed(f"O:{_user()}{_user_alone('OICI')}{_CLOSED_TO_CONFINED}")
+        rights = win32security.DACL_SECURITY_INFORMATION | win32security.PROTECTED_DACL_SECURITY_INFORMATION
+        lists = wanted.GetSecurityDescriptorDacl(), wanted.GetSecurityDescriptorSacl()
+        with os_errors(folder):
+            # Setting owner and label needs a right that the first turn gives.
+            for part in (rights, win32security.OWNER_SECURITY_INFORMATION | _LABEL_INFORMATION):
+                win32security.SetNamedSecurityInfo(
+                    str(folder),
+                    win32security.SE_FILE_OBJECT,
+                    part,
+                    wanted.GetSecurityDescriptorOwner(),
+                    None,
+                    *lists,
+                )
+
+    def privacy_command(self, file: Path) -> str:
+        return f'icacls "{file}" /reset'
+
+
+@cache
+def private_file() -> Any:
+    """Return the security attributes of a new file that is for the user alone."""
+    attributes = pywintypes.SECURITY_ATTRIBUTES()
+    attributes.SECURITY_DESCRIPTOR = _parsed(f"O:{_user()}{_user_alone('')}")
+    attributes.bInheritHandle = False
+    return attributes
+
+
+def _user_alone(inheritance: str) -> str:
+    return "D:P" + "".join(f"(A;{inheritance};FA;;;{who})" for who in (_user(), "SY", "BA"))
+
+
+def _parsed(sddl: str) -> Any:
+    return win32security.ConvertStringSecurityDescriptorToSecurityDescriptor(
+        sddl, win32security.SDDL_REVISION_1
+    )
+
+
+def _security_of(path: Path) -> Any:
+    parts = win32security.OWNER_SECURITY_INFORMATION | win32security.DACL_SECURITY_INFORMATION
+    with os_errors(path):
+        return win32security.GetNamedSecurityInfo(str(path), win32security.SE_FILE_OBJECT, parts)
+
+
+@cache
+def _user() -> str:
+    token = win32security.OpenProcessToken(win32api.GetCurrentProcess(), win32security.TOKEN_QUERY)
+    user, _ = win32security.GetTokenInformation(token, win32security.TokenUser)
+    return win32security.ConvertSidToStringSid(user)

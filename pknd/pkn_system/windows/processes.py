@@ -1,0 +1,105 @@
+"""Processes, their jobs and their integrity levels."""
+
+from __future__ import annotations
+
+import faulthandler
+import os
+import signal
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+assert sys.platform == "win32"
+
+import pywintypes
+import win32api
+import win32con
+import win32event
+import win32job
+import win32process
+import win32security
+
+from pkn_system.interface import Processes
+from pkn_system.windows.errors import os_errors
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+    from subprocess import Popen
+
+_NEEDED_VARIABLES = ("SYSTEMROOT", "PATH")
+"""Without these a process does not find its libraries."""
+_LOW_INTEGRITY = "S-1-16-4096"
+
+
+class WindowsProcesses(Processes):
+    def start_apart(
+        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+    ) -> Popen[bytes]:
+        import subprocess
+
+        if environment is not None:
+            environment = {**{name: os.environ.get(name, "") for name in _NEEDED_VARIABLES}, **environment}
+        root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
+        start: Callable[..., Popen[Any]] = partial(
+            subprocess.Popen, command, cwd=root, env=environment, **streams
+        )
+        # An unseen console, not none: each child would open a window for one.
+        flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
+        try:
+            # ssh and some terminals end all processes of their job.
+            return start(creationflags=flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
+        except PermissionError:
+            return start(creationflags=flags)
+
+    def is_running(self, pid: int) -> bool:
+        try:
+            process = win32api.OpenProcess(win32con.SYNCHRONIZE, False, pid)
+        except (pywintypes.error, OverflowError):
+            return False
+        return win32event.WaitForSingleObject(process, 0) == win32event.WAIT_TIMEOUT
+
+    def kill_command(self, pid: int, *, force: bool = False) -> str:
+        return f"taskkill /f /pid {pid}"
+
+    def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
+        # Python's own handlers wait for the main thread, which sleeps in select. This one has a thread.
+        def on_event(event: int) -> bool:
+            number = signal.SIGINT if event == win32con.CTRL_C_EVENT else signal.SIGTERM
+            with suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(handle, number)
+            return True
+
+        win32api.SetConsoleCtrlHandler(on_event, True)
+
+    def lower_priority(self, niceness: int) -> None:
+        # The one class below this would starve beside any busy program.
+        win32process.SetPriorityClass(win32api.GetCurrentProcess(), win32process.BELOW_NORMAL_PRIORITY_CLASS)
+
+    @os_errors()
+    def confine(self, memory_bytes: int) -> None:
+        process = win32api.GetCurrentProcess()
+        job: Any = win32job.CreateJobObject(None, "")  # type: ignore[func-returns-value]
+        limits = win32job.QueryInformationJobObject(job, win32job.JobObjectExtendedLimitInformation)
+        limits["ProcessMemoryLimit"] = memory_bytes
+        limits["BasicLimitInformation"] |= {
+            "ActiveProcessLimit": 1,
+            "LimitFlags": win32job.JOB_OBJECT_LIMIT_PROCESS_MEMORY
+            | win32job.JOB_OBJECT_LIMIT_ACTIVE_PROCESS
+            | win32job.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION,
+        }
+        win32job.SetInformationJobObject(job, win32job.JobObjectExtendedLimitInformation, limits)
+        win32job.AssignProcessToJobObject(job, process)
+        # The job lives on, and without a handle its limits cannot be lifted.
+        job.Close()
+        token = win32security.OpenProcessToken(process, win32security.TOKEN_ADJUST_DEFAULT)
+        low = win32security.ConvertStringSidToSid(_LOW_INTEGRITY), win32security.SE_GROUP_INTEGRITY
+        win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low)
+
+    def end_in_seconds(self, seconds: int) -> None:
+        # Its thread needs no lock of the interpreter, which a library's loop may hold.
+        if seconds:
+            faulthandler.dump_traceback_later(seconds, exit=True)
+        else:
+            faulthandler.cancel_dump_traceback_later()

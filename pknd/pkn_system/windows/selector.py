@@ -1,0 +1,39 @@
+"""A selector for more sockets than one `select` takes."""
+
+from __future__ import annotations
+
+import select
+import selectors
+import sys
+from collections.abc import Iterable
+
+assert sys.platform == "win32"
+
+_MOST_SOCKETS = 512
+"""FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
+_TURN_SECONDS = 0.01
+
+
+class WideSelector(selectors.SelectSelector):
+    """Waits for one group of sockets, and polls any others in turns."""
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        if len(self.get_map()) <= _MOST_SOCKETS:
+            return super().select(timeout)
+        keys = list(self.get_map().values())
+        first, *others = (keys[at : at + _MOST_SOCKETS] for at in range(0, len(keys), _MOST_SOCKETS))
+        ready = [one for group in others for one in _ready(group, 0)]
+        seconds = _TURN_SECONDS if timeout is None else min(max(timeout, 0), _TURN_SECONDS)
+        return [*ready, *_ready(first, 0 if ready else seconds)]
+
+
+def _ready(keys: list[selectors.SelectorKey], seconds: float) -> Iterable[tuple[selectors.SelectorKey, int]]:
+    readers = [key.fd for key in keys if key.events & selectors.EVENT_READ]
+    writers = [key.fd for key in keys if key.events & selectors.EVENT_WRITE]
+    readable, writable, failed = map(set, select.select(readers, writers, writers, seconds))
+    writable |= failed
+    for key in keys:
+        if events := selectors.EVENT_READ * (key.fd in readable) | selectors.EVENT_WRITE * (
+            key.fd in writable
+        ):
+            yield key, events
