@@ -7,13 +7,14 @@ import click
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item, numbered_person
+from pkn_protocol.control.references import without_address
 
 
 def item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
     """Resolve a reference to an item, as a click callback."""
     app = context.find_object(App)
     if app is None or typed is None or not is_number(typed):
-        return typed
+        return typed and without_address(typed)
     return numbered_item(app.home, typed)
 
 

@@ -18,7 +18,7 @@ from pkn_cli.writing import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EDIT, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.references import VERSION_MARK
+from pkn_protocol.control.references import split_version
 
 
 @command(
@@ -73,7 +73,7 @@ def edit(
         tags=() if no_tags else tags or None,
         lang=lang,
         kind=None if kind is None else Kind(kind),
-        restore=source is None and VERSION_MARK in item,
+        restore=source is None and split_version(item)[1] is not None,
     )
     if change == EditRequest():
         if (comment := comment_named(app, item)) is not None:

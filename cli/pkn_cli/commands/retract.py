@@ -27,6 +27,7 @@ from pkn_cli.taking_back import (
     retract_items,
 )
 from pkn_protocol.control.items import ITEM, RETRACT, RetractOptions, ShowOptions
+from pkn_protocol.control.references import without_address
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_system import system
 
@@ -81,7 +82,7 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
             f"confirm with: {app.typed(f'retract {typed} --yes')}",
             status=Exit.WRONG_USAGE,
         )
-    what = tuple(_numbered(app, one) for one in what)
+    what = tuple(_numbered(app, without_address(one)) for one in what)
     paths = [one for one in what if _is_path(app, one)]
     if len(what) == 1 and not paths and not last_import:
         _retract_one(app, what[0], yes=yes, archive=not erase)

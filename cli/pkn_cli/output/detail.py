@@ -17,6 +17,7 @@ from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.references import item_link
 
 _MARKDOWN = "text/markdown"
 
@@ -30,7 +31,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
     is_piped = columns() is None
     if is_piped:
         # Scripts look for the fields of the record.
-        yield from field_lines(list(record_fields(item)), styled=dim)
+        yield from field_lines([*record_fields(item), ("link", item_link(harmless(item.item)))], styled=dim)
     text = item.excerpt if item.text is None and not item.has_page else item.text
     if text:
         markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
@@ -51,6 +52,10 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
     if lines := field_lines(fields, styled=dim):
         yield ""
         yield from lines
+    if not is_piped:
+        # In one piece, so that it can be clicked and copied.
+        yield ""
+        yield dim(item_link(harmless(item.item)))
 
 
 def reference_of(item: ItemDetail) -> str:

@@ -290,6 +290,10 @@ class ItemDetail:
     """The versions that `text` stands for: all `heads` if their changes fit together, else `id` alone."""
     folder: str = "/"
     attached_to: ParentNote | None = None
+    missing_links: tuple[str, ...] = ()
+    """Wiki links of the text whose pages do not exist."""
+    link: str = ""
+    """The address that opens the item on each reader's machine."""
 
 
 @dataclass(frozen=True, slots=True)

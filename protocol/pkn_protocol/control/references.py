@@ -2,7 +2,37 @@
 
 from __future__ import annotations
 
+import re
+
 VERSION_MARK = "@"
 """Between an item and the number of one of its versions."""
 FIRST_VERSION = f"{VERSION_MARK}1"
 """Its first version. Without it the id of the first version, which is the item's, means the newest."""
+PAGE_PORT = 7868
+"""The usual port of the page. Links for colleagues have it, whichever port the writer's page has."""
+ITEM_LINK = re.compile(
+    r"http://(?:127\.0\.0\.1|localhost):[0-9]{1,5}/items/(bafyrei[a-z2-7]{52})((?:@|%40)[0-9]{1,6})?"
+    r"(?![\w/])(#[\w%-]*)?"
+)
+"""The address of an item in anybody's page: id, version and fragment."""
+_VERSIONED = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
+
+
+def item_link(item: str) -> str:
+    """Return the address that opens an item on each reader's own machine."""
+    return f"http://127.0.0.1:{PAGE_PORT}/items/{item}"
+
+
+def without_address(typed: str) -> str:
+    """Return the reference in an item's address; any other text as it is."""
+    link = ITEM_LINK.fullmatch(typed.strip().strip("<>"))
+    return typed if link is None else link[1] + (link[2] or "").replace("%40", VERSION_MARK)
+
+
+def split_version(typed: str) -> tuple[str, str | None]:
+    """Split a reference at its `@`; the version is None if there is none. A title may have an `@` too."""
+    plain = without_address(typed).strip()
+    found = _VERSIONED.fullmatch(plain)
+    if found is None:
+        return plain, None
+    return (found[1], found[2]) if found[2] else (found[3], found[4])

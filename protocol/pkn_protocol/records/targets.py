@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Mapping
 from hashlib import blake2b
 from urllib.parse import unquote
@@ -20,6 +21,26 @@ TRUNCATED = bytes(KEY_BYTES)
 """The key that says that the record had no room for all entries."""
 # Elsewhere a # may belong to the name of a file.
 _ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
+_OPEN = NOWHERE[:3]
+_NOTE_SUFFIX = re.compile(r"(?<=[^/])\.(?:md|markdown|txt|org|html?)$")
+_BETWEEN_WORDS = re.compile(r"[\s_-]+")
+
+
+def name_key(name: str) -> str:
+    """Spell a title, a file name or a path as links compare it."""
+    folded = unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()).casefold()
+    plain = _BETWEEN_WORDS.sub(" ", _NOTE_SUFFIX.sub("", folded))
+    return "/".join(part.strip() for part in plain.split("/"))
+
+
+def wanted_target(key: str) -> bytes:
+    """Make the target of a link that readers resolve by its name. Backlinks are found by it."""
+    return _OPEN + blake2b(key.encode(), digest_size=HANDLE_BYTES - len(_OPEN)).digest()
+
+
+def is_open(target: bytes) -> bool:
+    """Tell whether a target names no item: it is `NOWHERE`, or a wanted name."""
+    return target.startswith(_OPEN)
 
 
 def link_key(href: str) -> bytes:

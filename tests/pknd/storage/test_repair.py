@@ -220,6 +220,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "own_setting",  # the other devices give it again
         "author_total",
         "copied_text",  # the members are asked again
+        "item_name",
         *("record", "replaced", "link", "handle", "place", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "watch_match"),

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pkn_protocol.control.references import ITEM_LINK
 from pknd.formats.capture.code import without_code
 
 _MOST_CHARS = 1000
@@ -51,7 +52,7 @@ _TEMPLATE = re.compile(
 _SITE_ROOT = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
 _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
-_SIGNS = ("](", "[[", "]:", "pkn:", "{%", "{{", "<")
+_SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
 _MARK = "\ue000"
 """Around the number of a link, in place of its target; a character of private use."""
@@ -173,6 +174,9 @@ def _found(body: str) -> Iterator[FoundLink]:
             yield FoundLink(match.start(), f"[[{match[1].strip()}]]", *match.span(1), LinkForm.WIKI)
     if "pkn:" in body:
         for match in _PKN.finditer(body):
+            yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
+    if "/items/" in body:
+        for match in ITEM_LINK.finditer(body):
             yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
     if "<" in body:
         for match in _ELEMENT.finditer(body):

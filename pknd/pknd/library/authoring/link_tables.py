@@ -4,28 +4,33 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import write_body
 from pkn_protocol.records.cbor import encode_checked
-from pkn_protocol.records.ids import Cid, short_id
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import (
     ENTRY_BYTES,
     HANDLE_BYTES,
     ITSELF,
     NOWHERE,
     TRUNCATED,
+    is_open,
     link_key,
+    name_key,
     pack_targets,
     unpack_targets,
+    wanted_target,
 )
 from pknd.formats.capture.links import links_of
 from pknd.library.authoring.link_guesses import guessed, path_in
 from pknd.library.authoring.link_targets import PublishedNames, local_hrefs, named_item
+from pknd.library.authoring.link_titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.library.authoring.names import Names
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
@@ -42,7 +47,9 @@ _MOST_NEIGHBOURS = 5000
 
 def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, Cid]:
     """Find the items that the links in a record's text mean."""
-    if not isinstance(item := record.body, Item) or not (item.links or item.targets or record.replaces):
+    if not isinstance(item := record.body, Item) or not (
+        item.links or item.targets or record.replaces or "[[" in text
+    ):
         return {}
     hrefs = local_hrefs(links_of(text))
     found = _for_any_reader(db, record, hrefs)
@@ -53,7 +60,70 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
             found = guessed(unstated, _neighbours(db, record), in_order=False) | found
         if not table:
             found |= _by_own_files(db, record, unstated)
+    if by_name := [
+        href for href in hrefs if _goes_by_name(db, href, found.get(href), table.get(link_key(href)))
+    ]:
+        titles = Titles(db, origin_in(db, record))
+        found |= {href: meant.item for href in by_name if (meant := titles.find(href))}
     return {href: found[href] for href in hrefs if href in found}
+
+
+def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collection[str]) -> tuple[str, ...]:
+    """List the wiki links whose pages do not exist, as opposed to those that this machine lacks."""
+    hrefs = [href for href in _page_links(links_of(text)) if href not in found] if "[[" in text else []
+    table = _table(db, record) if hrefs else {}
+    return tuple(href for href in hrefs if _goes_by_name(db, href, None, table.get(link_key(href))))
+
+
+def draft_targets(
+    db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
+) -> tuple[dict[str, Cid], tuple[str, ...]]:
+    """Find the items and the missing pages that a text without a table links to. It follows `before`."""
+    stated = next_targets(db, hrefs, None, [before.id] if before else [])
+    titles, found, missing = Titles(db, origin, friends=True), {}, []
+    for href in hrefs:
+        if _is_id(target := stated.get(href, NOWHERE)):
+            found[href] = Cid(target)
+        elif is_open(target) and (href.startswith("[[") or not names_file(href)):
+            if meant := titles.find(href):
+                found[href] = meant.item
+            else:
+                missing.append(href)
+    return found, _page_links(missing)
+
+
+def comment_targets(
+    db: sqlite3.Connection, about: Record, author: AuthorId, text: str
+) -> tuple[dict[str, Cid], tuple[str, ...]]:
+    """Find the items and the missing pages that a comment on an item links to."""
+    hrefs = [href for href in local_hrefs(links_of(text)) if href.startswith(("[[", "pkn:"))]
+    if not hrefs:
+        return {}, ()
+    return draft_targets(db, hrefs[: limits.LINKS], replace(origin_in(db, about), author=author))
+
+
+def with_titles(
+    db: sqlite3.Connection, hrefs: Sequence[str], targets: Targets, origin: Origin, *, is_import: bool
+) -> Targets:
+    """Give the links that no file or earlier version explains the item of their name, else that name."""
+    found = dict(targets)
+    titles, later = Titles(db, origin, friends=True), Titles(db, origin)
+    has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
+    for href in hrefs:
+        target, name = targets.get(href), name_in_link(href, origin.folder)
+        is_foreign = not is_import and target is not None and _is_of_other_circle(db, target, origin)
+        if not name or not (target is None or is_open(target) or is_foreign):
+            continue
+        # Half the pictures in the world are called image.png: a colleague's is not the one beside the file.
+        if names_file(href) and (has_uploads or target == NOWHERE or not href.startswith("[[")):
+            continue
+        if is_import and not href.startswith("[["):
+            continue
+        wanted = wanted_target(name_key(name))
+        # An editor's friends have no say about a link that waits for its page.
+        meant = (later if target == wanted else titles).find(href)
+        found[href] = meant.item if meant and origin.may_name(meant.audience) else wanted
+    return {href: found[href] for href in (*hrefs, *targets) if href in found}
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
@@ -83,7 +153,16 @@ def next_targets(
             # Entries stay also where this machine does not hold their items.
             table = _table(db, held.record)
             kept = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
-            found = {**kept, **_for_any_reader(db, held.record, hrefs), **found}
+            kept |= _for_any_reader(db, held.record, hrefs)
+            kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
+            if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
+                # From the folder that the text is about to leave.
+                titles = Titles(db, origin_in(db, held.record))
+                meant = ((href, titles.find(href)) for href in waiting)
+                kept |= {
+                    href: one.item for href, one in meant if one and one.audience == titles.origin.audience
+                }
+            found = kept | found
     # A text from the browser may call its uploads by name. They are no items yet, so readers match them.
     return {href: found.get(href, NOWHERE) for href in hrefs if href in found or path is not None}
 
@@ -101,7 +180,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
         # Readers find by name what has no room, so equal names come first.
         name = {href: path_in(href)[-1] for href in hrefs}
         count = Counter(name.values())
-        hrefs.sort(key=lambda href: (targets[href] == NOWHERE, count[name[href]] == 1))
+        hrefs.sort(key=lambda href: (is_open(targets[href]), count[name[href]] == 1))
     table: dict[bytes, bytes] = {}
     for href in hrefs:
         table.setdefault(link_key(href), ITSELF if targets[href] == item else _short(targets[href]))
@@ -177,6 +256,31 @@ def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
         (first.author, record.audience, first.time, _MOST_NEIGHBOURS),
     )
     return current_items(db, [Cid(cid) for (cid,) in rows])
+
+
+def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
+    return tuple(
+        href for href in hrefs if href.startswith("[[") and name_in_link(href) and not names_file(href)
+    )
+
+
+def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
+    """Tell whether a reader looks a link up. A target that this machine lacks gives way to no namesake."""
+    target = item or stated or NOWHERE
+    if target != NOWHERE and is_open(target):
+        return True
+    return bool(_page_links([href])) and (target == NOWHERE or _is_deleted(db, target))
+
+
+def _is_deleted(db: sqlite3.Connection, target: bytes) -> bool:
+    deleted = "SELECT 1 FROM retracted WHERE item BETWEEN ? AND ? AND owner"
+    return db.execute(deleted, short_id_range(ShortId(_short(target)))).fetchone() is not None
+
+
+def _is_of_other_circle(db: sqlite3.Connection, target: bytes, origin: Origin) -> bool:
+    held = get(db, Cid(target)) if _is_id(target) and name_in(origin.audience) else None
+    audience = "" if held is None else held.record.audience or ""
+    return name_in(audience) is not None and audience != origin.audience
 
 
 def _is_id(target: bytes) -> bool:

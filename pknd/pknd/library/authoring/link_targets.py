@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
 from pknd.formats.capture.captured import Captured
@@ -57,7 +58,9 @@ def names_of(captured: Captured) -> tuple[str, ...]:
 
 
 def named_item(href: str) -> Cid | None:
-    """Return the item that a `pkn:` link names."""
+    """Return the item that a `pkn:` link or a copied address names."""
+    if address := ITEM_LINK.fullmatch(href):
+        href = _SCHEME + address[1]
     if not href.startswith(_SCHEME):
         return None
     try:

@@ -20,7 +20,9 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record, Unknown
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -34,8 +36,10 @@ from pknd.library.authoring.link_tables import (
     handle_of,
     next_targets,
     with_targets,
+    with_titles,
 )
 from pknd.library.authoring.link_targets import hrefs_of
+from pknd.library.authoring.link_titles import Origin
 from pknd.library.authoring.media import described, keep_text
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
@@ -52,6 +56,7 @@ from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.lasting import Lasting, lasting_fields
+from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.versions import head_times
@@ -389,12 +394,20 @@ class Publisher:
         def find(db: sqlite3.Connection) -> Targets:
             path = draft.written_at if draft.source is None else draft.source.path
             before = filter(None, (*draft.replaces, draft.derived_from))
-            return next_targets(db, hrefs, path or (path_of(db, item) if item else None), before)
+            stated = draft.targets or next_targets(
+                db, hrefs, path or (path_of(db, item) if item else None), before
+            )
+            origin = Origin(
+                self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
+            )
+            return with_titles(db, hrefs, stated, origin, is_import=bool(draft.targets))
 
         read = self._env.store.read_now
         if handle := draft.handle if item is None else read(lambda db: handle_of(db, item)):
             body = replace(body, handle=handle)
-        return with_targets(body, draft.targets or read(find), item) if hrefs else body
+        if draft.targets and NOWHERE not in draft.targets.values():
+            return with_targets(body, draft.targets, item)
+        return with_targets(body, read(find), item) if hrefs else body
 
     def _with_page(self, item: Item, draft: Draft) -> Item:
         if draft.page:

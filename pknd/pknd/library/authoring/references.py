@@ -1,4 +1,4 @@
-"""References to items, versions and remarks as users type them: a CID, or the beginning of one."""
+"""References to items, versions and remarks as users type them: a CID, its beginning, a link or a title."""
 
 from __future__ import annotations
 
@@ -7,14 +7,17 @@ from base64 import b32decode
 from collections.abc import Sequence
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.references import VERSION_MARK
+from pkn_protocol.control.references import VERSION_MARK, split_version, without_address
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.drops import items_of_dropped
-from pknd.storage.store.records.lookup import Held, get, versions, with_prefix
+from pknd.storage.store.records.item_names import titled
+from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
 from pknd.storage.store.records.remarks import current_remark
 
 _BEGINNING = "bafyrei"
@@ -24,14 +27,9 @@ _CID_CHARS = 59
 _NUMBER_CHARS = 6
 _ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
 _MOST_CANDIDATES = 10
+_LISTED_CHARS = 10
 SHOWN_CHARS = 8
 """Characters after `bafyrei` in tables; longer where two would look alike."""
-
-
-def split_version(typed: str) -> tuple[str, str | None]:
-    """Split a reference at its `@`; the version is None if there is none."""
-    reference, at, version = typed.strip().partition(VERSION_MARK)
-    return reference, version if at else None
 
 
 def find_item(db: sqlite3.Connection, typed: str) -> Held:
@@ -60,6 +58,68 @@ def find_record(db: sqlite3.Connection, typed: str) -> Held:
     Raises:
         DomainError: not a reference, ambiguous, retracted, or nothing of that name is here.
     """
+    try:
+        return _by_id(db, without_address(typed))
+    except DomainError as error:
+        if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
+            raise
+        if (held := _with_title(db, typed)) is not None:
+            return held
+        title, version = split_version(typed)
+        if version is None or (held := _with_title(db, title)) is None:
+            raise
+        return _numbered(db, held, _number_of(version, typed, title))
+
+
+def check_certain(db: sqlite3.Connection, typed: str) -> None:
+    """Check a reference before something is deleted. A title must be spelled exactly, and be no id too.
+
+    Raises:
+        DomainError: the user may mean another item.
+    """
+    if not (found := titled(db, " ".join(typed.split()))):
+        return
+    meant = find_record(db, typed).record
+    if not typed.startswith(_BEGINNING) and getattr(meant.body, "title", None) != typed:
+        items = dict.fromkeys((meant.item_id, *(one.record.item_id for one in found[:_MOST_CANDIDATES])))
+        raise DomainError(
+            ErrorCode.AMBIGUOUS,
+            f"{typed!r} is both a title and the beginning of an id"
+            if len(items) > 1
+            else f"{typed!r} is not the exact title",
+            "type the reference, since there is no undo",
+            tuple(_candidate(db, cid) for cid in items),
+        )
+
+
+def _with_title(db: sqlite3.Connection, typed: str) -> Held | None:
+    # Nobody can take the place of a missing item by a title that is its id.
+    is_id = without_address(typed).strip().lower().startswith((_BEGINNING, "pkn:"))
+    found = [] if is_id else titled(db, " ".join(typed.split()))
+    if len(found) > 1:
+        raise DomainError(
+            ErrorCode.AMBIGUOUS,
+            f"{len(found)} items have the title {typed!r}",
+            "type the reference of one",
+            tuple(_namesake(db, one) for one in found[:_MOST_CANDIDATES]),
+        )
+    return current_version(db, found[0].record.item_id) if found else None
+
+
+def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
+    record = held.record
+    audience = record.audience or "public"
+    profile = current(db, record.author, "profile")
+    facts = (
+        (lasting_fields(db, record.item_id).path or "").strip("/"),
+        "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
+        name_in(audience) or (audience if audience.isalpha() else "for one person"),
+    )
+    label = f"{getattr(record.body, 'title', '')} ({', '.join(filter(None, facts))})"
+    return Candidate(cid_text(record.item_id).removeprefix(_BEGINNING)[:_LISTED_CHARS], label)
+
+
+def _by_id(db: sqlite3.Connection, typed: str) -> Held:
     reference, version = split_version(typed)
     number = None if version is None else _number_of(version, typed, reference)
     low, high = _range(reference)
@@ -75,7 +135,9 @@ def find_record(db: sqlite3.Connection, typed: str) -> Held:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
             f"no item matches {typed!r}",
-            _by_title(typed),
+            "it has not arrived yet, or it is not shared with you"
+            if len(reference) == _CID_CHARS
+            else _by_title(typed),
         )
     if len(found) > 1:
         raise DomainError(
@@ -205,7 +267,7 @@ def _range(typed: str) -> tuple[bytes, bytes]:
     if not all(char in _ALPHABET for char in text):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is not an item's reference",
+            f"{typed!r} is not an item's reference or title",
             Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
         )
     if not text.startswith(_BEGINNING):

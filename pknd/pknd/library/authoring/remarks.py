@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
@@ -26,6 +27,7 @@ from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.bookmarks import is_feed_entry, note_of
 from pknd.library.authoring.drafts import note_on_hidden
 from pknd.library.authoring.hidden import as_written, split
+from pknd.library.authoring.link_warnings import comment_warnings
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_item, find_record
@@ -237,6 +239,9 @@ class Remarks:
             kind, body, audience=readers, item=held.record.item_id, replaces=replaces, hidden=hidden
         )
         told = self._told(record, held)
+        if isinstance(body, Comment):
+            check = partial(comment_warnings, view=self._people.view, about=held.record, text=body.text)
+            told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
         return replace(told, warnings=(*told.warnings, *note_on_hidden(len(hidden))))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Retracted
+from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
     AttachmentOutcome,
@@ -33,7 +34,7 @@ from pknd.library.authoring.fingerprints import fingerprint
 from pknd.library.authoring.narrowing import narrow
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import find_record, split_version
+from pknd.library.authoring.references import check_certain, find_record
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.former_readers import former_readers
@@ -239,6 +240,7 @@ class Retracting:
                 f"{ref!r} is one version, and an item can only be retracted with all its versions",
                 NextStep(Step.RETRACT_ITEM, {"item": whole}),
             )
+        check_certain(db, ref)
         held = find_record(db, ref)
         if held.record.kind not in ABOUT_KINDS:
             return _own_version(db, held, self._env.keys.author)

@@ -10,12 +10,15 @@ from pkn_protocol.control.items import (
     Reference,
     TextState,
 )
+from pkn_protocol.control.references import item_link
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.authoring.archive import is_joint_page
 from pknd.library.authoring.bookmarks import is_feed_entry
+from pknd.library.authoring.link_tables import missing_in
+from pknd.library.authoring.link_titles import linking_by_name
 from pknd.library.items.cuttings import cuttings_of, origin_of
 from pknd.library.items.links import links_in
 from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
@@ -48,6 +51,8 @@ def detail_of(
     cut = {one.id for one in cuttings}
     text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
     linked, targets = links_in(db, record, text or "")
+    linking = backlinks(db, record.item_id, most=_MOST_BACKLINKS)
+    linking += linking_by_name(db, record.item_id, most=_MOST_BACKLINKS)
     said = remarks_on(db, record.item_id, now=now)
     if item.payload is None or not is_text(item.payload):
         state = TextState.NONE
@@ -100,11 +105,13 @@ def detail_of(
                 stranger=view.distance(other.record.author, other.record.audience) is None,
                 author=did_key(other.record.author),
             )
-            for other in backlinks(db, record.item_id, most=_MOST_BACKLINKS)
+            for other in {one.record.item_id: one for one in linking}.values()
             if isinstance(other.record.body, model.Item) and cid_text(other.record.item_id) not in cut
         ),
         linked=linked,
         targets=targets,
+        missing_links=missing_in(db, record, text or "", targets),
+        link=item_link(summary.item),
         text=text,
         text_state=state,
         page_text=page_text(db, record),

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
 from pkn_protocol.control.items import Linked
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
 from pknd.library.authoring.link_tables import current_items, targets_in
@@ -65,12 +65,18 @@ class Links:
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
     """Describe the held items that a record links to, and name the item of each link in its text."""
-    targets = targets_in(db, record, text)
-    items = current_items(db, dict.fromkeys((*linked_ids(db, record), *targets.values())))
+    linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
+    return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
+
+
+def described_targets(
+    db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
+) -> tuple[tuple[Linked, ...], dict[str, str]]:
+    """Describe those targets that this machine holds."""
+    items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
         for cid, item in items.items()
-        if cid != record.item_id
     )
     return linked, {href: cid_text(cid) for href, cid in targets.items() if cid in items}
 

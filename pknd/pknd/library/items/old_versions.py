@@ -8,6 +8,7 @@ from functools import partial
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.pages import Dropped
+from pkn_protocol.control.references import split_version
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.cbor import CidLink
@@ -19,7 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.comments import HTML, MARKDOWN, comment_spans
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import find_item, split_version, version_numbers
+from pknd.library.authoring.references import check_certain, find_item, version_numbers
 from pknd.library.items.service import Items
 from pknd.network.contents.content import read_text
 from pknd.social.trust.circles import PRIVATE
@@ -46,6 +47,7 @@ class OldVersions:
         store, me = self._env.store, self._env.keys.author
         if split_version(ref)[1] is not None:
             raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
+        await store.read(partial(check_certain, typed=ref))
         head, old, others = await store.read(partial(self._plan, ref=ref))
         item = cid_text(head.record.item_id)
         is_own = head.record.author == me

@@ -56,6 +56,7 @@ from pknd.library.items.detail import detail_of
 from pknd.library.items.hidden import own_payload, with_hidden
 from pknd.library.items.history import history_of
 from pknd.library.items.joined import joined_payload, read_joined, with_joined
+from pknd.library.items.linking import Linking
 from pknd.library.items.media import Media
 from pknd.library.items.remarks import comments_of
 from pknd.library.items.summaries import Holders, summary_of
@@ -105,6 +106,7 @@ class Items:
         self._holders = holders
         self._config = config
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
+        self.links = Linking(env.store, people)
         self._related = related
         self._media = media
         self._pages = pages
@@ -323,6 +325,7 @@ class Items:
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
         """Describe what was written; `notes` are for the user."""
         item = record.body
+        notes += () if unchanged else await self.links.warnings(record)
         if record.item is not None:
             notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
         audience = record.audience or PUBLIC

@@ -21,6 +21,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
+from pknd.library.authoring.link_targets import named_item
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,
@@ -100,6 +101,9 @@ class OwnFeeds:
             DomainError: no feed has this secret, or the item is not for its readers.
         """
         choice = await self._choice(secret)
+        if named_item(f"pkn:{item}") is None:
+            # The answer would tell which titles exist.
+            raise _unknown()
         found = await self._writer.items.show(item, fetch=False, timeout_s=_CONTENT_SECONDS)
         # A short reference could be guessed, and would open items that are not in this feed.
         if item not in (found.id, found.item) or not may_have(self._writer.labelled(choice), found.audience):

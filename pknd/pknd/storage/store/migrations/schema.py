@@ -30,9 +30,10 @@ from pknd.storage.store.migrations.m25_circle_work import circle_work
 from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.migrations.m28_places import places
+from pknd.storage.store.migrations.m29_item_names import item_names
 from pknd.storage.store.rows import parts, select_in
 
-SCHEMA_VERSION = 27
+SCHEMA_VERSION = 28
 """Raised with each migration, so that an older pkn refuses a newer home."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -318,3 +319,4 @@ MIGRATIONS(name="0025_circle_work")(circle_work)
 MIGRATIONS(name="0026_author_totals")(author_totals)
 MIGRATIONS(name="0027_teams")(teams)
 MIGRATIONS(name="0028_places")(places)
+MIGRATIONS(name="0029_item_names")(item_names)

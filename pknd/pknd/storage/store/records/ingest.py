@@ -35,6 +35,7 @@ from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
+from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
 from pknd.storage.store.records.owners import owner_of
@@ -247,6 +248,7 @@ def _add_item(
     rowid = place.rowid
     note_arrivals(db, [rowid])
     index_links(db, [(rowid, item)])
+    index_names(db, [(rowid, item)])
     if place.head:
         place_new_items(db, [(rowid, record, item)])
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)

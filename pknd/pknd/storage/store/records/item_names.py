@@ -1,0 +1,67 @@
+"""Index of the titles and file names of items. Old versions stay in it, so an old name still leads on."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.targets import name_key
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
+from pknd.storage.store.rows import insert_rows
+
+NAMED = "item_name CROSS JOIN record ON record.rowid = item_name.record"
+MOST_NAMESAKES = 2000
+"""Versions of one name that are compared. Each folder may have its README."""
+
+
+def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
+    """Note the names of items, each with its row."""
+    rows = []
+    for row, item in items:
+        # A file without a path was imported from a folder that readers do not know.
+        folder = None if item.name and not item.path else folder_key(item.path)
+        names = {name_key(item.title): False, name_key(item.name or ""): True}
+        rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
+    insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
+
+
+def folder_key(path: str | None) -> str:
+    """Spell a folder as the index does: with a slash at both ends."""
+    return name_key((path or "").rstrip("/") + "/")
+
+
+def titled(db: sqlite3.Connection, title: str) -> list[Held]:
+    """List known people's items that have a title now. Letter case counts only to tell them apart."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM {NAMED} WHERE name = ? AND {VISIBLE} AND {BY_KNOWN}"  # noqa: S608
+        " ORDER BY time, id LIMIT ?",
+        (name_key(title), MOST_NAMESAKES),
+    )
+    found = [
+        (one, one.record.body.title) for one in map(held_of_row, rows) if isinstance(one.record.body, Item)
+    ]
+    same = [one for one, has in found if has == title] or [
+        one for one, has in found if has.casefold() == title.casefold()
+    ]
+    return list({one.record.item_id: one for one in same}.values())
+
+
+def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) -> list[Held]:
+    """List items whose folder and name contain all typed words: those for `audience` first.
+
+    For a circle, the items of other circles are left out.
+    """
+    key = name_key(typed)
+    words = key.split()
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name WHERE 1"  # noqa: S608
+        + "".join(f" AND instr(coalesce(folder, '') || name, ?{at})" for at in range(4, len(words) + 4))
+        + f") AND {VISIBLE} AND {NO_FEED_ENTRY}"  # noqa: S608
+        " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
+        f" ORDER BY {BY_KNOWN} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
+        " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid) DESC,"
+        " coalesce(audience, 'public') <> ?1, time DESC LIMIT ?3",
+        (audience, key, most, *words),
+    )
+    return list({one.record.item_id: one for one in map(held_of_row, rows)}.values())
