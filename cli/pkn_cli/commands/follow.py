@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from pkn_cli import options
@@ -9,6 +11,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.commands.import_ import absolute_path, ask, finish, run_import, run_widening, show_plan
 from pkn_cli.context import App
+from pkn_cli.folder_names import ask_about_names, into_option, names_option
 from pkn_cli.output.amounts import count
 from pkn_cli.output.folders import readers, show_folder, show_folders
 from pkn_cli.output.terminal import can_ask
@@ -37,10 +40,19 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
     metavar="SECONDS",
     help=f"Publish a file after this time without a change (default {DEFAULT_REST_S:.0f}).",
 )
+@into_option
+@names_option
 @click.option("--dry-run", is_flag=True, help="Show what would be imported, and change nothing.")
 @options.yes("Follow without asking, also if files get more readers than they had.")
 def follow(
-    app: App, folder: str | None, audience: str | None, rest: float | None, dry_run: bool, yes: bool
+    app: App,
+    folder: str | None,
+    audience: str | None,
+    rest: float | None,
+    into: str | None,
+    folder_names: bool | None,
+    dry_run: bool,
+    yes: bool,
 ) -> None:
     """Import a folder, and publish its later changes.
 
@@ -54,28 +66,46 @@ def follow(
     Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
     only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
+    is_placed = into is not None or folder_names is not None
     if folder is None:
-        if audience is not None or rest is not None or dry_run:
+        if is_placed or audience is not None or rest is not None or dry_run:
             raise click.UsageError("name the folder to follow", click.get_current_context())
         show_folders(app)
         return
     path = absolute_path(folder)
-    if audience is None and rest is None and not dry_run and (known := _followed(app, path)) is not None:
+    if (
+        audience is None
+        and rest is None
+        and not (dry_run or is_placed)
+        and (known := _followed(app, path)) is not None
+    ):
         show_folder(app, known)
         return
-    planning = ImportRequest((path,), audience, dry_run=True, widen=True)
+    planning = ImportRequest(
+        (path,), audience, dry_run=True, widen=True, folder=into, folder_names=folder_names
+    )
     asking = not yes and can_ask()
     if dry_run or asking:
         reply = run_import(app, planning, "counting")
         planned = read(ImportSummary, reply)
+        if planned.unasked and not dry_run:
+            folder_names = ask_about_names(path)
+            planned = read(
+                ImportSummary, run_import(app, replace(planning, folder_names=folder_names), "counting")
+            )
         show_plan(app, planned, (path,))
         if dry_run:
             finish(app, reply, "to import", named=True)
             return
-        if planned.imported:
+        if planned.imported or planned.moved:
             ask(planned, "Import, and publish later changes?")
             yes = any(one.widened for one in planned.left)
-    reply = run_widening(app, FOLLOW, FollowRequest(path, audience, rest, widen=yes), "importing")
+    reply = run_widening(
+        app,
+        FOLLOW,
+        FollowRequest(path, audience, rest, widen=yes, folder=into, folder_names=folder_names),
+        "importing",
+    )
     known = _followed(app, path)
     if known is not None:
         app.note(

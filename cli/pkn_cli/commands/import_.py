@@ -16,6 +16,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
+from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
 from pkn_cli.output.amounts import count
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.foreign import harmless
@@ -52,6 +53,8 @@ _PLAN_COLUMNS = 100
 @click.option(
     "--kind", type=click.Choice(["page"]), help="Make new and changed notes pages, which others can edit."
 )
+@into_option
+@names_option
 @click.option("--dry-run", is_flag=True, help="Show what would happen, and change nothing.")
 @click.option("--again", is_flag=True, help="Include files whose items you retracted.")
 @click.option(
@@ -64,6 +67,8 @@ def import_paths(
     paths: tuple[str, ...],
     audience: str | None,
     kind: str | None,
+    into: str | None,
+    folder_names: bool | None,
     dry_run: bool,
     again: bool,
     everything: bool,
@@ -94,6 +99,8 @@ def import_paths(
         absolute,
         audience,
         again=again,
+        folder=into,
+        folder_names=folder_names,
         everything=everything,
         keep_metadata=keep_metadata,
         pages=kind == "page",
@@ -108,10 +115,16 @@ def import_paths(
             show_plan(app, planned, absolute)
             finish(app, reply, "to import", named=True)
             return
-        if not (planned.imported or planned.feeds or planned.bundles):
+        if planned.unasked:
+            request = replace(request, folder_names=ask_about_names(", ".join(planned.unasked)))
+            planned = read(
+                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
+            )
+        is_placed = planned.moved or request.folder_names is not None
+        if not (planned.imported or planned.feeds or planned.bundles or is_placed):
             finish(app, reply, "imported", asking=True)
             return
-        if planned.imported or planned.feeds:
+        if planned.imported or planned.feeds or planned.moved:
             show_plan(app, planned, absolute)
             ask(planned)
             yes = any(one.widened for one in planned.left)
@@ -176,6 +189,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
     for line in plan_lines(planned, roots, min(prose_columns(), _PLAN_COLUMNS)):
         click.echo(line, err=True)
     _say_place(app, planned)
+    _few(app, list(folder_lines(planned)))
     _few(
         app,
         [
@@ -193,6 +207,8 @@ def ask(planned: ImportSummary, question: str = "Import?") -> None:
     if wider := sum(one.widened for one in planned.left):
         left += f"; more readers than before for {count(wider, 'file')}"
     parts = [count(planned.feeds, "new feed")] if planned.feeds else []
+    if planned.moved:
+        parts.append(f"{count(planned.moved, 'item')} to move")
     if planned.imported:
         parts.insert(0, f"{count(planned.imported, 'file')}: {_to_whom(planned)}")
     click.echo(f"{'; '.join(parts)}{known}{failed}{left}", err=True)
@@ -257,6 +273,7 @@ def finish(
         skipped = f", {len(summary.skipped)} skipped" if summary.skipped else ""
         gone = f", {len(summary.gone)} gone" if summary.gone else ""
         linked = f" ({summary.linked} with links to new items)" if summary.linked else ""
+        linked += f" ({summary.moved} in another folder)" if summary.moved else ""
         app.say(
             f"{summary.imported} {done}{whom}, {summary.unchanged} unchanged{linked}{skipped}, "
             f"{len(summary.failed)} failed{gone}"
@@ -270,6 +287,7 @@ def finish(
                 _note(app, line)
             say_left_out(app, summary.ignored)
             _say_place(app, summary)
+            _few(app, list(folder_lines(summary)))
         say_more(app, summary, asking=asking)
         if asking:
             _offer_retraction(app, summary.left)
@@ -329,13 +347,16 @@ def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
         _note(app, f"to include them: {app.typed('import PATH --all')}")
 
 
-def say_more(app: App, summary: ImportSummary, *, asking: bool) -> None:
+def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "import") -> None:
     """Print notes about single files on stderr, and count the rest of many."""
     _few(app, [f"{_shown(one.path)}: {one.note}" for one in summary.notes if not one.lacks_text])
     if lacking := [f"{_shown(one.path)}: {one.note}" for one in summary.notes if one.lacks_text]:
         _note(app, f"{count(len(lacking), 'file')} gave no text, or only a part:")
         _few(app, lacking)
     _few(app, [f"{_shown(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
+    for path in summary.unasked:
+        way = app.typed(f"{verb} PATH --folder-names")
+        _note(app, f"readers do not see the subfolders of {_shown(path)}; to show their names: {way}")
     if summary.skipped:
         _note(app, f"to import retracted files again: {app.typed('import PATH --again')}")
     left = [one for one in summary.left if not (asking and _is_too_wide(one))]

@@ -10,8 +10,11 @@ from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.items import id_of, print_items
+from pkn_cli.trees import show_tree
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
@@ -24,13 +27,15 @@ _PAGE = 1_000
 @command(
     "list",
     prints="a table of items: reference, kind, title, author, age, size, audience and tags.",
-    examples=["pkn list --mine", "pkn list --tag physics --since 7d"],
+    examples=["pkn list --mine", "pkn list --tag physics --since 7d", "pkn list --tree --circle team"],
 )
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
 @options.audience("Only items for this audience.")
 @options.circle
 @click.option("--mine", is_flag=True, help="Only your own items.")
 @click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
+@click.option("--tree", is_flag=True, help="Show the folders of a circle, of an author, or your own.")
+@click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
 def list_items(
     app: App,
     tags: tuple[str, ...],
@@ -42,8 +47,13 @@ def list_items(
     circle: str | None,
     mine: bool,
     unanswered: bool,
+    tree: bool,
+    folder: str | None,
 ) -> None:
-    """List items, newest first."""
+    """List items, newest first.
+
+    The table leaves out the pictures and files that belong to a note; --kind and --json include them.
+    """
     if circle is not None:
         if audience is not None:
             raise click.UsageError("--to and --circle cannot be used together", click.get_current_context())
@@ -51,7 +61,17 @@ def list_items(
     wanted = ListFilter(
         tags, author, Kind(kind) if kind else None, since, audience, mine, unanswered=unanswered
     )
-    found = app.result(ItemList, _pages(app, wanted, limit))
+    if tree or folder is not None:
+        show_tree(app, _as_tree(wanted, folder or "/", limit))
+        return
+    try:
+        reply = _pages(app, replace(wanted, attachments=app.json or kind is not None), limit)
+    except Failure as failure:
+        if "attachments" not in failure.message:
+            raise
+        # A daemon from before an update does not know the key.
+        reply = _pages(app, wanted, limit)
+    found = app.result(ItemList, reply)
     if not found.items:
         app.note("no items match")
         return
@@ -59,6 +79,23 @@ def list_items(
     print_items(found.items, numbered=remember_items(app.home, ids))
     if found.cursor is not None:
         app.note(f"--limit N shows more than the newest {len(found.items)}")
+
+
+def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
+    context = click.get_current_context()
+    if wanted.unanswered:
+        raise click.UsageError("--tree and --unanswered cannot be used together", context)
+    is_whole = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
+    author = wanted.author or ("me" if wanted.mine else None)
+    return TreeRequest(
+        wanted.audience,
+        author,
+        folder,
+        limit=_MOST if is_whole else limit,
+        tags=wanted.tags,
+        kind=wanted.kind,
+        since=wanted.since,
+    )
 
 
 def _pages(app: App, wanted: ListFilter, limit: int) -> JsonObject:

@@ -50,6 +50,7 @@ _HOPELESS = frozenset(
 )
 @click.option("--kind", type=click.Choice(options.KINDS), help="Kind of item (default: detected).")
 @click.option("--lang", metavar="L", help="Language, such as en, de or pt-BR (default: detected).")
+@click.option("--folder", metavar="PATH", help="Folder in the tree, such as policies/travel.")
 @click.option("--note", metavar="TEXT", help="Your note on a bookmark; - reads it from standard input.")
 @click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
 @options.audience("Who may read it (default: the setting default_audience).")
@@ -62,6 +63,7 @@ def publish(
     tags: tuple[str, ...],
     kind: str | None,
     lang: str | None,
+    folder: str | None,
     note: str | None,
     offline: bool,
     audience: str | None,
@@ -97,6 +99,7 @@ def publish(
         kind=None if kind is None else Kind(kind),
         audience=audience,
         lang=lang,
+        folder=folder,
         secret=yes,
         keep_metadata=keep_metadata,
     )

@@ -70,5 +70,6 @@ def _say_files(app: App, folders: Sequence[FollowedFolder]) -> None:
         notes=tuple(note for one in folders for note in one.notes),
         left=tuple(left for one in folders for left in one.left),
         gone=tuple(file for one in folders for file in one.gone),
+        unasked=tuple(one.path for one in folders if one.unasked),
     )
-    say_more(app, summary, asking=False)
+    say_more(app, summary, asking=False, verb="follow")

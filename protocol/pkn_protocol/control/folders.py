@@ -37,6 +37,10 @@ class FollowRequest:
     audience: str | None = None
     rest_s: float | None = None
     widen: bool | None = None
+    folder: str | None = None
+    """The folder of the tree that the files lie below."""
+    folder_names: bool | None = None
+    """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +75,8 @@ class FollowedFolder:
     failed: tuple[FailedFile, ...] = ()
     notes: tuple[FileNote, ...] = ()
     ignored: tuple[IgnoredFile, ...] = ()
+    unasked: bool = False
+    """The names of its subfolders wait for `folder_names`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,10 @@ class ImportRequest:
     widen: bool | None = None
     pages: bool = False
     """New and changed notes become pages, which other people can edit."""
+    folder: str | None = None
+    """The folder of the tree that the files lie below."""
+    folder_names: bool | None = None
+    """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +162,14 @@ class ImportSummary:
     bundles: tuple[ImportedBundle, ...] = ()
     feeds: int = 0
     withheld: tuple[str, ...] = ()
+    folders: tuple[str, ...] = ()
+    """Folders whose names other people get."""
+    moved: int = 0
+    """Unchanged files whose items go into another folder."""
+    unasked: tuple[str, ...] = ()
+    """Folders that were imported before without the names of their subfolders, and need `folder_names`."""
+    doubled: tuple[FileNote, ...] = ()
+    """New files whose path the circle has already; `note` names the person who brought it."""
 
 
 @dataclass(frozen=True, slots=True)

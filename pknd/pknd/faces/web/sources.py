@@ -86,6 +86,8 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
         audience=field(fields, "to") or None,
         fetch=not field(fields, "offline"),
         widen=bool(field(fields, "widen")),
+        folder=field(fields, "into") or None,
+        folder_names={"yes": True, "no": False}.get(field(fields, "names")),
     )
     return {"kept": await face.services.items.publish(wanted)}
 
@@ -150,7 +152,9 @@ async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
         raise DomainError(
             ErrorCode.CONFLICT, "this folder is followed already", "choose its readers to change them"
         )
-    wanted = ImportRequest((path,), field(fields, "to") or None, dry_run=True, widen=True)
+    wanted = ImportRequest(
+        (path,), field(fields, "to") or None, dry_run=True, widen=True, folder=field(fields, "into") or None
+    )
     return {"plan": await _summary(face.services.work.import_paths(wanted)), "planned": wanted}
 
 

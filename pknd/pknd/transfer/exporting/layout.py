@@ -12,6 +12,7 @@ from pathlib import Path, PurePosixPath
 from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.paths import TOP, names_in
 from pknd.formats.capture.media import text_type
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.link_targets import widest
@@ -19,6 +20,7 @@ from pknd.library.authoring.names import Names
 from pknd.social.people.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held, listed, versions
+from pknd.storage.store.records.places import Place, place_of
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.file_names import FreePaths, is_numbered, portable_name, portable_path
@@ -101,8 +103,8 @@ def lay_out(
     earlier: Mapping[Cid, str],
     last_copies: set[str],
 ) -> Layout:
-    """Give each item a path. An own item that came from a file lies as in its folder; others are called by
-    their title, those of other people in a folder with the person's name.
+    """Give each item a path. It lies as in its tree, else as its own file does. Items without a file
+    are called by their title, and those of other people lie below a folder with the person's name.
 
     `earlier` has the paths of the last export: they stay, unless the item is called otherwise now. No other
     item gets a path of `last_copies`.
@@ -110,12 +112,15 @@ def lay_out(
     sources = {source.item: source for source in all_sources(db)}
     roots = widest(import_roots(db))
     free, found, wanted = FreePaths(), [], {}
+    filed: set[Cid] = set()
     for held in items:
         one = described(held, sources.get(held.record.item_id))
         # Of two current versions the newest comes first.
         if one.item not in wanted:
             found.append(one)
-            wanted[one.item] = _wanted(one, roots, view)
+            wanted[one.item] = _wanted(one, place := place_of(db, one.item), roots, view)
+            if place is not None and place.path is not None:
+                filed.add(one.item)
     others = [path for cid, path in earlier.items() if cid not in wanted and _is_here(db, cid)]
     for path in sorted({*others, *(last_copies - {earlier.get(cid) for cid in wanted})}):
         free.take(path)
@@ -124,7 +129,8 @@ def lay_out(
     moved = []
     for one in found:
         before = earlier.get(one.item)
-        if before is not None and free.is_free(before) and _may_stay(before, wanted[one.item], one.source):
+        source = None if one.item in filed else one.source
+        if before is not None and free.is_free(before) and _may_stay(before, wanted[one.item], source):
             one.path = free.take(before)
         else:
             moved.append(one)
@@ -154,15 +160,19 @@ def described(held: Held, source: Source | None = None) -> Exported:
     return replace(found, source=source.path, aliases=aliases)
 
 
-def _wanted(one: Exported, roots: tuple[Path, ...], view: PeopleView) -> str:
+def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: PeopleView) -> str:
     name = _file_name(one)
-    if one.source is not None:
+    path = None if place is None else place.path
+    if one.source is not None and path is None:
         root = next((root for root in roots if one.source.is_relative_to(root)), one.source.parent)
         folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
-    if one.author != view.me:
-        return f"{portable_name(view.name(one.author)[0])}/{name}"
-    return name
+    folders = names_in(path or TOP)
+    # A page stays beside its neighbours, whoever edited it last.
+    owner = one.author if place is None or path is None else place.owner
+    if owner != view.me:
+        folders.insert(0, view.name(owner)[0])
+    return f"{portable_path(folders)}/{name}" if folders else name
 
 
 def _file_name(one: Exported) -> str:

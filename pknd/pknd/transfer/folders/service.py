@@ -42,6 +42,7 @@ from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.placing import is_unasked
 from pknd.transfer.importing.wide_audiences import with_too_wide
 
 
@@ -81,7 +82,13 @@ class Folders:
             )
         summary = None
         chosen = Chosen([*found.changed.values(), *found.others], folder.usual)
-        asked = ImportRequest((str(folder.path),), folder.audience, widen=request.widen)
+        asked = ImportRequest(
+            (str(folder.path),),
+            folder.audience,
+            widen=request.widen,
+            folder=request.folder,
+            folder_names=request.folder_names,
+        )
         async with aclosing(self._importer.run(asked, chosen)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
@@ -194,4 +201,5 @@ class Folders:
             tuple(one.failed),
             tuple(FileNote(path, note) for path, note in one.notes.items()),
             ignored,
+            unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
         )

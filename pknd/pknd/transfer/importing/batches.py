@@ -65,6 +65,7 @@ class BatchWriter:
         pool: AnalysisPool,
         survey: Survey,
         plans: Mapping[int, Plan],
+        paths: Mapping[int, str],
         *,
         traces: bool,
         pages: bool,
@@ -74,6 +75,7 @@ class BatchWriter:
         self._pool = pool
         self._survey = survey
         self._plans = plans
+        self._paths = paths
         self._traces = traces
         self._pages = pages
         self._run: int | None = None
@@ -168,6 +170,7 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
+            draft = replace(draft, path=self._paths.get(number))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             if self._pages and draft.captured.kind is ItemKind.NOTE:

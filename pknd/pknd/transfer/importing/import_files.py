@@ -26,6 +26,7 @@ from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
+from pknd.library.authoring.filing import file_items
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.planning import Plan, plan_file
 from pknd.library.authoring.publisher import Publisher
@@ -42,6 +43,7 @@ from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
+from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, begin_survey, failure
 from pknd.transfer.importing.unfolded import Unfolded
@@ -59,11 +61,12 @@ class _Planned:
     others."""
 
     new: dict[int, Plan] = field(default_factory=dict)
-    same: list[Plan] = field(default_factory=list)
+    same: dict[int, Plan] = field(default_factory=dict)
     late: list[int] = field(default_factory=list)
     skipped: list[FileNote] = field(default_factory=list)
     left: dict[int, LeftItem] = field(default_factory=dict)
     elsewhere: set[Path] = field(default_factory=set)
+    placing: Placing = field(default_factory=Placing)
 
 
 class Importer:
@@ -168,6 +171,7 @@ class Importer:
             pool,
             survey,
             planned.new,
+            planned.placing.paths,
             traces=request.keep_metadata,
             pages=request.pages,
         )
@@ -175,6 +179,8 @@ class Importer:
         if not request.dry_run:
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
+            async for progress in self._move(planned.placing):
+                yield progress
             await self._note_same(planned)
             async with aclosing(writer.write(named)) as steps:
                 async for progress in steps:
@@ -206,12 +212,17 @@ class Importer:
                 *kept_narrow(survey, new, people),
                 *done.notes,
                 *more,
+                *planned.placing.notes,
                 *dead_links(survey, new),
             ),
             tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
             linked,
             tuple(gone),
             _files(new, people) if request.dry_run else (),
+            folders=tuple(sorted(planned.placing.shared)),
+            moved=len(planned.placing.moves),
+            unasked=tuple(planned.placing.unasked),
+            doubled=tuple(planned.placing.doubled),
             ignored=ignored_files(left_out),
             withheld=tuple(one.path for one in withheld),
             with_place=0 if traces else _with_place(survey, new),
@@ -242,12 +253,24 @@ class Importer:
                 if not plan.is_same:
                     planned.new[number] = plan
                     continue
-                planned.same.append(plan)
+                planned.same[number] = plan
                 if may_lack_links(db, survey, number, plan):
                     planned.late.append(number)
+            placer = Placer(db, survey, request, self.people, self._env.now())
+            planned.placing = placer.plan(planned.new | planned.same)
 
         self._env.store.read_now(work)
         return planned
+
+    async def _move(self, placing: Placing) -> AsyncGenerator[Progress, None]:
+        """Move the items of unchanged files, while their earlier places are still noted."""
+        async for step in file_items(self._env.store, self._publisher, placing.moves):
+            if isinstance(step, Progress):
+                yield step
+            else:
+                placing.notes.append(FileNote(step.title, f"it stays in its folder: {step.reason}"))
+        if placing.tops:
+            await self._env.store.write(placing.keep_tops)
 
     async def _note_standalone(self, survey: Survey, named: Container[Path], stored: Iterable[int]) -> None:
         """Note the pictures and documents that the user named one by one, and that no note shows."""
@@ -266,10 +289,12 @@ class Importer:
 
     async def _note_same(self, planned: _Planned) -> None:
         """Note the present place and digest of unchanged files."""
-        moved = [(one.moved_from, one.file.path) for one in planned.same if one.moved_from is not None]
+        moved = [
+            (one.moved_from, one.file.path) for one in planned.same.values() if one.moved_from is not None
+        ]
         described = [
             one.file
-            for one in planned.same
+            for one in planned.same.values()
             if one.source is not None
             and (one.source.file.content, one.source.file.names) != (one.file.content, one.file.names)
         ]

@@ -124,6 +124,7 @@ class Unfolded:
             ),
             left=self._all(step.left),
             withheld=tuple(map(self._named, step.withheld)),
+            doubled=self._all(step.doubled),
             gone=self._all(step.gone),
             files=self._all(step.files),
             ignored=self._all(step.ignored),

@@ -1,0 +1,69 @@
+"""Collections on a terminal: the tree of folders, and moves within it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+import click
+
+from pkn_cli.client import read
+from pkn_cli.context import App
+from pkn_cli.failures import AlreadyTold
+from pkn_cli.output.amounts import count
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
+from pkn_cli.output.terminal import accent, bold, clip, columns
+from pkn_cli.work import run_work
+from pkn_protocol.control.collections import MOVE, TREE, MoveRequest, MoveSummary, TreeEntry, TreeFolder, TreeRequest
+
+_LEAST_TITLE_COLUMNS = 10
+
+
+def show_tree(app: App, wanted: TreeRequest) -> None:
+    """Print a collection: of each folder the front page, the subfolders, then the other items."""
+    tree = app.answer(TREE, wanted)
+    children: dict[str, list[TreeEntry | TreeFolder]] = defaultdict(list)
+    for folder in tree.folders:
+        children[folder.path.rpartition("/")[0] or "/"].append(folder)
+    for entry in tree.entries:
+        children[entry.folder].insert(0 if entry.front else len(children[entry.folder]), entry)
+
+    def lines(path: str, indent: str) -> Iterator[str]:
+        for one in children[path]:
+            twig, below = ("└─ ", "   ") if one is children[path][-1] else ("├─ ", "│  ")
+            if isinstance(one, TreeFolder):
+                yield f"{indent}{twig}{bold(harmless(one.path.rpartition('/')[2]) + '/')} ({one.items})"
+                yield from lines(one.path, indent + below)
+            else:
+                yield _entry_line(indent + twig, one)
+
+    for line in lines(tree.folder, ""):
+        click.echo(line)
+    if tree.more:
+        app.note(f"--limit N shows more than {len(tree.entries)} items")
+    elif not tree.entries:
+        app.note("no items match; --circle NAME or --author NAME shows another collection")
+
+
+def _entry_line(twig: str, entry: TreeEntry) -> str:
+    reference, title = item_ref(entry.id), title_of(entry.title) + (" (front page)" if entry.front else "")
+    if (room := columns()) is not None:
+        title = clip(title, max(room - len(twig) - len(reference) - 2, _LEAST_TITLE_COLUMNS))
+    return f"{twig}{title}  {accent(reference)}"
+
+
+def move(app: App, what: str, to: str, circle: str | None) -> None:
+    """Move an item, or a folder if `what` ends in a slash."""
+    wanted = MoveRequest(to, folder=what, circle=circle) if what.endswith("/") else MoveRequest(to, item=what)
+    reply = run_work(app, MOVE, wanted, "moving")
+    done = read(MoveSummary, reply)
+    if app.json:
+        app.print_json(reply)
+    else:
+        app.say(f"{count(done.moved, 'item')} moved to {harmless(done.to[1:]) or 'the top'}")
+        for one in done.left:
+            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {harmless(one.reason)}")
+    if done.left:
+        raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")
