@@ -28,6 +28,7 @@ BENCHMARKS = (
     "bulk",
     "reach",
     "search_quality",
+    "typing_errors",
     "people_quality",
     "fanout_simulation",
     "silent_peers",

@@ -50,8 +50,8 @@ def test_one_text_is_one_result_and_a_slip_of_the_pen_is_understood(tmp_path: Pa
         assert result["did_you_mean"] == [{"word": "kel", "instead": "keel", "documents": 3}]
         told = anna.run("query", "lewway", "boat")
         assert "Keels" in told.stdout
-        assert "no item has lewway, did you mean leeway (3 items)?" in told.stderr
-        nothing = anna.run("query", "lewway", "--local")
+        assert "no item has lewway; searched for leeway" in told.stderr
+        nothing = anna.run("query", "lewway", "--local", "--as-typed")
         assert (nothing.returncode, nothing.stderr.count("\n")) == (0, 1)
         assert "nothing found" in nothing.stderr and "did you mean leeway" in nothing.stderr
         assert anna.pkn("query", "keel")["did_you_mean"] == []

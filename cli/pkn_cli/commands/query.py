@@ -13,7 +13,7 @@ from pkn_cli.context import App
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.hits import print_hit
+from pkn_cli.output.hits import corrected, print_hit
 from pkn_cli.output.items import id_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import is_terminal
@@ -49,6 +49,7 @@ from pkn_protocol.control.query import (
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
+@click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
 @click.option(
     "--timeout",
@@ -69,6 +70,7 @@ def query(
     local: bool,
     everyone: bool,
     each: bool,
+    as_typed: bool,
     explain: bool,
     timeout: float,
 ) -> None:
@@ -96,6 +98,7 @@ def query(
         circle=circle,
         explain=explain,
         each=each,
+        as_typed=as_typed,
         timeout_ms=max(round(timeout * 1000), 1),
     )
     reply = _final(app, request)
@@ -123,7 +126,9 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> No
             app.say()
         print_hit(rank, hit)
     asked = f"{result.peers_answered} of {result.peers_asked} peers answered"
-    if not result.complete:
+    if result.arriving and not result.hits:
+        app.note("not complete: items are still arriving; ask again in a moment")
+    elif not result.complete:
         # The daemon gives up on slow peers before the deadline too. A later deadline changes nothing then.
         advice = "--timeout S waits longer" if result.elapsed_ms >= timeout_ms else "ask again in a moment"
         app.note(f"not complete: {asked} in time; {advice}")
@@ -141,7 +146,9 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> No
 
 def _did_you_mean(result: QueryResult) -> str:
     return "; ".join(
-        f"no item has {harmless(one.word)}, did you mean {harmless(one.instead)} "
+        f"{corrected(one)} (--as-typed turns that off)"
+        if one in result.corrected
+        else f"no item has {harmless(one.word)}, did you mean {harmless(one.instead)} "
         f"({count(one.documents, 'item')})?"
         for one in result.did_you_mean
     )

@@ -9,6 +9,7 @@ from pkn_cli.context import App
 from pkn_cli.numbers import remember_people
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.hits import corrected
 from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.references import author_name, distance_name, key_ref
 from pkn_cli.output.tables import line_number
@@ -43,6 +44,8 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
         if number > 1:
             app.say()
         _print(app, one, dim(line_number(number, len(found.people))) if numbered else "")
+    for word in found.corrected:
+        app.note(corrected(word))
     if not found.people:
         app.note(f"no item on this machine is about {found.query!r}")
 

@@ -13,7 +13,7 @@ from pkn_cli.output.items import author_of, ref_of, title_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
-from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Variant
+from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 
 _INDENT = "    "
 _SEPARATOR = " · "
@@ -94,3 +94,7 @@ def marked_lines(passage: str, marks: Sequence[Mark]) -> list[str]:
 
 def _emphasised(line: str) -> str:
     return line.replace(BOLD_ON, "\x1b[1m").replace(BOLD_OFF, "\x1b[0m")
+
+
+def corrected(word: Suggestion) -> str:
+    return f"no item has {harmless(word.word)}; searched for {harmless(word.instead)}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.query import Suggestion
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.summaries import ItemSummary
 
@@ -44,10 +45,11 @@ class Expert:
 
 @dataclass(frozen=True, slots=True)
 class Experts:
-    """Best first; from this machine's disk alone, nobody is asked."""
+    """Best first; from this machine's disk alone, nobody is asked. `corrected` is as in a query."""
 
     query: str
     people: tuple[Expert, ...]
+    corrected: tuple[Suggestion, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

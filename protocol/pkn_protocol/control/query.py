@@ -29,7 +29,8 @@ class Scope(StrEnum):
 @dataclass(frozen=True, slots=True)
 class QueryRequest:
     """`query` as typed: words, "a phrase", -without; `since` in ms since the epoch. `each`: copies and
-    cuttings of one text are results of their own. `circle`: only items for this audience."""
+    cuttings of one text are results of their own. `circle`: only items for this audience. `as_typed`: no word
+    is corrected, and no phrase given up."""
 
     query: str
     tags: tuple[str, ...] = ()
@@ -42,6 +43,7 @@ class QueryRequest:
     each: bool = False
     timeout_ms: int = between(1, MOST_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
     circle: str | None = None
+    as_typed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +112,10 @@ class QueryResult:
     """`complete`: all who were asked answered before the deadline, but for those whose summaries are known
     here and whose answer could not change the top any more; so `peers_answered` may be fewer. `hint` says why
     nothing was found, or less than was meant, where the question itself is the reason; `did_you_mean`, in the
-    final result alone, what may have been meant by words that nothing has."""
+    final result alone, what may have been meant by words that nothing has. `corrected`: those that were
+    looked for instead. `unquoted`: nothing has the phrases, and this query without them finds something; any
+    `hits` are its. `arriving`: items are still being fetched or read, so a result without hits is not
+    complete."""
 
     query: str
     complete: bool
@@ -121,6 +126,9 @@ class QueryResult:
     hits: tuple[Hit, ...]
     hint: str = ""
     did_you_mean: tuple[Suggestion, ...] = ()
+    corrected: tuple[Suggestion, ...] = ()
+    unquoted: str = ""
+    arriving: bool = False
 
 
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}

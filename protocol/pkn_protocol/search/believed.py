@@ -7,7 +7,7 @@ from functools import lru_cache
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, FileFormat, document_format
 from pkn_protocol.file_formats import PDF as PDF
 from pkn_protocol.records.model import Item, Payload, Record
-from pkn_protocol.text.languages import STEMMERS, primary
+from pkn_protocol.text.inflection import read_as
 from pkn_protocol.text.sketch import agrees_with_text
 
 _TEXT_TYPES = ("text/", "application/json", "application/xml", "image/svg+xml")
@@ -35,8 +35,7 @@ def analysed_as(item: Item) -> str:
 @lru_cache(maxsize=256)
 def _stemmed_as(tag: str) -> str:
     # All languages without a stemmer share one name, so a peer's tags cannot fill the caches.
-    lang = primary(tag)
-    return lang if lang in STEMMERS else ""
+    return read_as(tag)
 
 
 def counted_sketch(item: Item) -> bytes | None:

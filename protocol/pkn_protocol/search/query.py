@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
+from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
 from pkn_protocol.values import value_class
 
@@ -82,6 +83,21 @@ class Query:
         wanted = {word for phrase in self.phrases for word in phrase}
         return tuple(term for term in self.terms if term.word in wanted and term.stems - term.local)
 
+    @property
+    def unquoted(self) -> tuple[Term, ...]:
+        """The terms that no phrase binds."""
+        return tuple(term for term in self.terms if all(term.word not in phrase for phrase in self.phrases))
+
+    def also_matching(self, stems: Mapping[str, frozenset[int]]) -> Query:
+        """Give some words further stems, which are local."""
+        terms = tuple(
+            Term(term.word, term.stems | more, term.local | (more - term.stems))
+            if (more := stems.get(term.word))
+            else term
+            for term in self.terms
+        )
+        return replace(self, terms=terms)
+
     def required_in(self, lang: str) -> tuple[Term, ...]:
         """Return the quoted terms that a sketch in this language must have, which excludes stop words."""
         return tuple(term for term in self.quoted if primary(lang) not in stop_languages(term.word))
@@ -133,7 +149,7 @@ def parse_query(
     telling = [word for word in plain if word.word not in stop] or plain
     if len(plain) - len(telling) < _LEAST_STOP_WORDS:
         telling = plain
-    known = {primary(lang) for lang in langs} & STEMMERS.keys()
+    known = {primary(lang) for lang in langs}
     without = _terms(list(dict.fromkeys(excluded)), known, beginning_with, excluded=True)
     if len(without) + sum(map(len, excluded_phrases)) > MOST_TERMS:
         raise TooManyTerms(f"more than {MOST_TERMS} words to leave out: use fewer")
@@ -144,6 +160,16 @@ def parse_query(
     if not terms:
         raise EmptyQuery("there is no word to look for: type at least one")
     return Query(text, terms, tuple(phrases), without, tuple(excluded_phrases))
+
+
+def without_phrases(text: str) -> str:
+    """Take the quotes off a query's phrases. Excluded ones keep theirs."""
+    return " ".join(
+        (f'-"{part}"' if quoted else f"-{part}")
+        if out
+        else " ".join(word.lstrip("-") for word in part.split())
+        for part, quoted, out in _parts(text)
+    )
 
 
 def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] | None:
@@ -238,11 +264,13 @@ def _terms(
     """Return the terms of words in order. A repeated word counts twice."""
     found: list[Term] = []
     # Languages without a stemmer match the unchanged word.
-    spoken = (*sorted(langs), "")
+    spoken = (*sorted(STEMMERS.keys() & langs), "")
+    stemmers = [LocalStemmer(lang) for lang in LOCAL_STEMMERS.keys() & langs]
     for word in words:
         by_lang = [analyse(word.analysed, lang) for lang in spoken]
         others = {stem for form in word.forms for lang in spoken for stem in analyse(form, lang)}
         others.update(map(stem_hash, word.names))
+        others.update(stem for one in stemmers for stem in one.asked_by(word.word))
         if word.is_beginning and beginning_with is not None:
             others.update(beginning_with(word.word))
         # In a script without spaces each bigram is a term. Other words are one term.

@@ -7,15 +7,14 @@ language, accents folded, the hash.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from hashlib import sha256
 from unicodedata import category
 
-import Stemmer
-
 from pkn_protocol.text.languages import LANGUAGES, STEMMERS, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places, without_accents
+from pkn_protocol.text.snowball import stemmer
 from pkn_protocol.values import value_class
 
 ANALYSER = 1
@@ -123,8 +122,8 @@ class Analyser:
         self._language = language
         self.known = _KNOWN[language]
         self._stop_words = STOP_WORDS.get(language, frozenset())
-        # Made at the first word that is new (a quarter of a microsecond); it keeps no cache of its own.
-        self._stemmer: Stemmer.Stemmer | None = None
+        # Made at the first word that is new (a quarter of a microsecond).
+        self._stemmer: Callable[[str], str] | None = None
 
     def stems_of(self, token: str) -> tuple[int, ...]:
         """The stems of a token between white space, which are remembered in `known`."""
@@ -161,9 +160,8 @@ class Analyser:
         if self._language == UNSTEMMED:
             return word
         if self._stemmer is None:
-            self._stemmer = Stemmer.Stemmer(STEMMERS[self._language], 0)
-        stemmed: str = self._stemmer.stemWord(word)
-        return stemmed
+            self._stemmer = stemmer(STEMMERS[self._language])
+        return self._stemmer(word)
 
 
 # Tokens to their stems, a language each. Threads may share them: single operations of a dict are atomic, and

@@ -11,6 +11,7 @@ from struct import Struct
 
 from pkn_protocol.text.letters import LATIN_LANGUAGES, lane, table, triples
 from pkn_protocol.text.stop_words import STOP_WORDS as STOP_WORDS
+from pkn_protocol.text.telltales import told_language
 
 STEMMERS = {"de": "german", "en": "english", "es": "spanish", "fr": "french", "ru": "russian"}
 """Language to Snowball algorithm; words of other languages are not stemmed."""
@@ -60,6 +61,7 @@ _SCRIPTS = sorted(
         (0x0590, 0x05FF, "he"),
         (0x0600, 0x06FF, "ar"),
         (0x0900, 0x097F, "hi"),
+        (0x0B80, 0x0BFF, "ta"),
         (0x0E00, 0x0E7F, "th"),
         (0x10A0, 0x10FF, "ka"),
         (0x3040, 0x30FF, "ja"),
@@ -114,7 +116,7 @@ def guess_language(text: str, default: str) -> str:
         read = f"{prose[:_READ_CHARS]} {prose[middle : middle + _READ_CHARS]}"
     if "`" in read or "<" in read or "http" in read:
         read = _CODE.sub(" ", read)
-    return _by_script(read) or _by_words(read, default) or default
+    return told_language(read, default) or _by_script(read) or _by_words(read, default) or default
 
 
 def _by_script(text: str) -> str | None:

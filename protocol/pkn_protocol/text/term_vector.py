@@ -58,15 +58,20 @@ class TermVector(NamedTuple):
         return words & _STEM_MASK
 
 
+def packed_stems(stems: Sequence[int]) -> bytes:
+    """Encode stems as a vector has them."""
+    packed = bytearray(_words(stems))
+    del packed[_STEM_BYTES :: _WORD.itemsize]
+    return bytes(packed)
+
+
 def term_vector(text: TextStems) -> TermVector:
-    stems = bytearray(_words(text.whole))
-    del stems[_STEM_BYTES :: _WORD.itemsize]
     try:
         sizes = bytes(text.sizes)
     except ValueError:
         # In a script without spaces a paragraph is one token.
         sizes = _words(text.sizes)
-    return TermVector(len(text.analysed), len(text.sizes), bytes(stems), sizes)
+    return TermVector(len(text.analysed), len(text.sizes), packed_stems(text.whole), sizes)
 
 
 def _words(numbers: Sequence[int]) -> bytes:

@@ -27,6 +27,7 @@ from pkn_protocol.text.forms import (
     read_pieces,
     without_points,
 )
+from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer, read_as
 from pkn_protocol.text.languages import LANGUAGES, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places
 
@@ -68,7 +69,7 @@ def both_stems(text: str, lang: str) -> BothStems:
 
 
 def read_stems(text: str, lang: str) -> TextStems:
-    reader = _Reader(analysed_as(lang))
+    reader = _Reader(read_as(lang))
     known = reader.known.get
     analysed: list[int] = []
     whole: list[int] = []
@@ -83,7 +84,7 @@ def read_stems(text: str, lang: str) -> TextStems:
 
 def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
     """List those of some tokens, which have no white space, that have a wanted one of `whole_stems`."""
-    reader = _Reader(analysed_as(lang))
+    reader = _Reader(read_as(lang))
     known, lacks = reader.known.get, wanted.isdisjoint
     return [token for token in tokens if not lacks((known(token) or reader.stems_of(token))[1])]
 
@@ -93,7 +94,7 @@ def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
 
     Each word has the further forms of its token too, but only `wanted` ones: a token may have thousands.
     """
-    reader = _Reader(analysed_as(lang))
+    reader = _Reader(read_as(lang))
     for match in _TOKEN.finditer(text):
         token, offset = match.group(), match.start()
         if (one := _plain_word(token)) is not None:
@@ -116,10 +117,11 @@ def heard(stems: Iterable[int]) -> frozenset[int]:
 class _Reader:
     """The reading of one language, made for one text as `Analyser` is."""
 
-    __slots__ = ("_analyser", "_stop_words", "known")
+    __slots__ = ("_analyser", "_local", "_stop_words", "known")
 
     def __init__(self, language: str) -> None:
-        self._analyser = Analyser(language)
+        self._analyser = Analyser(analysed_as(language))
+        self._local = LocalStemmer(language) if language in LOCAL_STEMMERS else None
         self._stop_words = STOP_WORDS.get(language, frozenset())
         self.known = _KNOWN[language]
 
@@ -128,11 +130,15 @@ class _Reader:
         analysed = self._analyser.known.get(token)
         if analysed is None:
             analysed = self._analyser.stems_of(token)
-        if _plain_word(token) is not None:
+        if self._local is None and _plain_word(token) is not None:
             whole = analysed
         else:
             normal = normal_form(token)
-            if token.isascii() and _WITH_FORMS.isdisjoint(_ASCII_WORD.findall(normal)):
+            if (
+                self._local is None
+                and token.isascii()
+                and _WITH_FORMS.isdisjoint(_ASCII_WORD.findall(normal))
+            ):
                 own: Sequence[int] = analysed
             else:
                 own = [stem for piece in _words(normal) for stem in self.stems_of_piece(piece)]
@@ -146,7 +152,7 @@ class _Reader:
         return analysed, whole
 
     def stems_of_piece(self, piece: Piece) -> _Stems:
-        """The stems of one word: its own, and that of another way to write it."""
+        """The stems of one word: its own, that of another way to write it, and that of all its forms."""
         if piece.kind is PieceKind.NAME:
             return (stem_hash(piece.word),)
         stem = self._analyser.stem_of(piece.word)
@@ -158,7 +164,8 @@ class _Reader:
             return stem, stem_hash(ALIASES[piece.word])
         plain = without_points(piece.word)
         other = stem if plain == piece.word else self._analyser.stem_of(plain)
-        return (stem,) if other is None or other == stem else (stem, other)
+        found = (stem,) if other is None or other == stem else (stem, other)
+        return found if self._local is None else (*found, self._local.stem_of(piece.word))
 
     def together(self, token: str, normal: str) -> Iterator[int]:
         """The stems of a token's words as one, and of the words within one."""
@@ -187,7 +194,9 @@ def _words(normal: str) -> Iterator[Piece]:
             yield piece
 
 
-_KNOWN: dict[str, dict[str, tuple[_Stems, _Stems]]] = {language: {} for language in (*LANGUAGES, UNSTEMMED)}
+_KNOWN: dict[str, dict[str, tuple[_Stems, _Stems]]] = {
+    language: {} for language in (*LANGUAGES, *LOCAL_STEMMERS, UNSTEMMED)
+}
 _NAMES_OF: dict[int, _Stems] = {
     stem_hash(word): tuple(
         stem_hash(name) for name in (exact_name(word), f"{word}#", f"{word}++", f".{word}")

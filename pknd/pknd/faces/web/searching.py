@@ -5,21 +5,19 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from contextlib import aclosing
 from dataclasses import replace
 from urllib.parse import urlencode
 
 from aiohttp import web
 
 from pkn_protocol.control.discovering import WhoRequest
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.values import value_class
-from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.library.search.second_try import final_result
 
 _HITS, _MORE_HITS, _LIVE_HITS = 10, 100, 8
 _ASK_MS, _LIVE_MS = 3_000, 1_000
@@ -58,6 +56,7 @@ class _Wanted:
     everyone: bool
     unanswered: bool
     limit: int
+    as_typed: bool
 
     def address(self, **changes: str | None) -> str:
         """The address of the same search with something changed; None leaves a part out."""
@@ -70,6 +69,7 @@ class _Wanted:
             "only": "here" if self.only else None,
             "scope": "everyone" if self.everyone else None,
             "unanswered": "1" if self.unanswered else None,
+            "as_typed": "1" if self.as_typed else None,
         }
         return "/search?" + urlencode({name: value for name, value in {**now, **changes}.items() if value})
 
@@ -89,6 +89,7 @@ def _wanted(query: Mapping[str, str]) -> _Wanted:
         query.get("scope") == "everyone",
         bool(query.get("unanswered")),
         _MORE_HITS if query.get("more") else _HITS,
+        bool(query.get("as_typed")),
     )
 
 
@@ -112,6 +113,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
             scope=Scope.EVERYONE if wanted.everyone and not is_live else scope,
             explain=not is_live,
             timeout_ms=_LIVE_MS if is_live else _ASK_MS,
+            as_typed=wanted.as_typed,
         )
         result = await _results(face, ask, typed=request.query["q"], is_live=is_live)
     else:
@@ -134,6 +136,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
+        is_live=is_live,
         found=found,
         near=near,
         asked=asked,
@@ -161,26 +164,21 @@ async def _forget(request: web.Request) -> web.StreamResponse:
 
 async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) -> QueryResult:
     """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
-    if not _UNFINISHED.search(typed):
+    if ask.as_typed or not _UNFINISHED.search(typed):
         return await _answer(face, ask)
     begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL)
     if is_live:
         return await _answer(face, begun)
     result = await _answer(face, ask)
-    if not result.hits and (completed := await _answer(face, begun)).hits:
-        return completed
+    if not result.hits or result.corrected:
+        completed = await _answer(face, begun)
+        if completed.hits and not completed.corrected:
+            return completed
     return result
 
 
 async def _answer(face: Face, ask: QueryRequest) -> QueryResult:
-    """The last result of a query: the one after everybody who was asked has answered."""
-    async with aclosing(face.services.query.query(ask)) as updates:
-        last = None
-        async for update in updates:
-            last = update.result
-    if last is None:
-        raise DomainError(ErrorCode.TIMED_OUT, "the search gave no answer", "try again")
-    return last
+    return await final_result(face.services.query.query(ask))
 
 
 def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:

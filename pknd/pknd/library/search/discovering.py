@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
-from pkn_protocol.search.query import BadQuery, Query, parse_query
+from pkn_protocol.search.query import BadQuery, Query
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pknd.base.errors import DomainError
@@ -20,12 +20,13 @@ from pknd.library.authoring.references import find_item
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.strangers import Strangers
+from pknd.library.search.texts import Texts
+from pknd.library.search.understanding import Understood, understand
 from pknd.social.trust.circles import PRIVATE
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, collection, query_languages
-from pknd.storage.store.index.vocabulary import stems_beginning_with
 from pknd.storage.store.records.lookup import Filter, Held
 
 MATCHES = 200
@@ -57,13 +58,15 @@ class Discovering:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Experts:
-            ranked, held = self._experts(db, self._parsed(db, request.query), view, private=request.private)
+            understood = self._understood(db, request)
+            ranked, held = self._experts(db, understood.query, view, private=request.private)
             return Experts(
                 request.query,
                 tuple(
                     _expert(db, one.author, one.score, one.items, held, view, holders)
                     for one in ranked[: request.limit]
                 ),
+                understood.corrected if ranked else (),
             )
 
         return await self._env.store.read(work)
@@ -110,10 +113,19 @@ class Discovering:
         ranked = experts((h.held.record.author, h.held.record.id, h.rank.score) for h in known)
         return ranked, {hit.held.record.id: hit.held for hit in known}
 
-    def _parsed(self, db: sqlite3.Connection, text: str) -> Query:
+    def _understood(self, db: sqlite3.Connection, request: WhoRequest) -> Understood:
         try:
             langs = query_languages(db, self._config.config.lang)
-            return parse_query(text, langs, lambda word: stems_beginning_with(db, word, langs))
+            return understand(
+                db,
+                IndexReader(db),
+                request.query,
+                langs,
+                Filter(now=self._env.now()),
+                text_of=Texts(self._env.store.files).of,
+                # A correction may be a word of a private note.
+                as_typed=not request.private,
+            )
         except BadQuery as error:
             raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
 

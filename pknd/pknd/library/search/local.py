@@ -157,13 +157,14 @@ def local_query(
     index: IndexReader | None = None,
     rank_weights: Weights = DEFAULT_WEIGHTS,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
+    scored: Iterable[tuple[int, float]] | None = None,
 ) -> list[LocalHit]:
     """The best documents by final rank, best first, at `wanted.now`: what the user is shown.
 
     They have no passages yet. `distances` and `weights` are the reader's (`pkn_protocol.trust.graph`),
     `rank_weights` what each factor counts. `withheld`: documents whose text is withheld, by row.
     Exact: documents are looked at by falling text score until no later one could reach the rank of the last
-    hit.
+    hit. `scored`: documents with their text scores, in place of those that the index finds.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -188,7 +189,10 @@ def local_query(
         ).score
 
     best = _Best(limit, ratings, rank_weights, standing)
-    for hit in _matches(db, query, Matches(db, query, statistics, index), wanted, text_of, best=best):
+    matches = (
+        Matches(db, query, statistics, index) if scored is None else sorted(scored, key=lambda one: -one[1])
+    )
+    for hit in _matches(db, query, matches, wanted, text_of, best=best):
         vain = is_withheld(db, hit.held, withheld)
         ranked = rank_of(
             db, hit, wanted.now, distances, weights, colleagues, ratings, rank_weights, asked_in_vain=vain

@@ -19,7 +19,7 @@ from pkn_protocol.control.query import (
     Variant,
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.search.documents import best_class, terms_of, without_sketch
+from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
@@ -29,9 +29,10 @@ from pkn_protocol.values import value_class
 from pknd.library.items.summaries import Holders, fields_of, summary_of
 from pknd.library.items.whereabouts import folder_of, parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
+from pknd.library.search.compounds import with_parts
 from pknd.library.search.item_passages import passage_of
-from pknd.library.search.suggestions import suggestions
 from pknd.library.search.texts import TextOf
+from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
 
@@ -44,16 +45,16 @@ class Findings:
     """One query under way: what was found, by id, and where passages came from.
 
     `statistics` rank what is found. `sent` is the part of the query that others are asked, with what they are
-    told of its words; None: there is none. `unknown`: the words that no document here has; `langs`: the
-    languages of what is held; `comments`: those that match, by item.
+    told of its words; None: there is none. `understood` has what was made of the typed words.
+    `comments`: those that match, by item. `unread`: the index lacks the words of some texts.
     """
 
     query: Query
     statistics: Statistics
     sent: tuple[Query, Statistics] | None
     wanted: Filter
-    langs: Collection[str]
-    unknown: Collection[str] = ()
+    understood: Understood
+    unread: bool = False
     comments: CommentsFound = field(default_factory=dict)
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
@@ -110,15 +111,17 @@ class Findings:
             return [VariantGroup(one) for one in shown[: request.limit]]
         return self.variants.grouped(shown, request.limit)
 
-    def still_unknown(self) -> list[str]:
-        """The words that nothing which was found has."""
-        terms = {term.word: term for term in self.query.terms if term.word in self.unknown}
+    def still_meant(self) -> tuple[Suggestion, ...]:
+        """The suggestions for words that no answer of a peer has either."""
+        if not self.understood.meant:
+            return ()
+        typed = {term.word: term.stems - term.local for term in self.query.terms}
         documents = [terms_of(held.record).classes for held in self.held.values() if not held.rowid]
-        return [
-            word
-            for word, term in terms.items()
-            if all(best_class(term, classes) is None for classes in documents)
-        ]
+        return tuple(
+            one
+            for one in self.understood.meant
+            if all(typed[one.word].isdisjoint(classes) for classes in documents)
+        )
 
 
 @value_class
@@ -141,13 +144,8 @@ class Presenter:
 
     def shown(self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool) -> Shown:
         """Make summaries and passages. Only the final result has suggestions."""
-        findings = self.findings
         hits = tuple(self._hit(db, group) for group in groups)
-        if not (final and findings.unknown and (unknown := findings.still_unknown())):
-            return Shown(hits, ())
-        return Shown(
-            hits, suggestions(db, unknown, findings.langs, now=findings.wanted.now, text_of=findings.text_of)
-        )
+        return Shown(hits, self.findings.still_meant() if final else ())
 
     def _hit(self, db: sqlite3.Connection, group: VariantGroup) -> Hit:
         findings, cid = self.findings, group.shown.record.id
@@ -182,7 +180,12 @@ class Presenter:
     def _passage(self, db: sqlite3.Connection, cid: Cid) -> Passage | None:
         found = self.findings
         if cid not in found.passages:
-            found.passages[cid] = passage_of(
-                db, found.held[cid], found.query, found.statistics, found.text_of
+            held = found.held[cid]
+            parted = [one for one in found.understood.parted if held.rowid in one.docs]
+            query, statistics = (
+                with_parts(found.query, parted, found.statistics)
+                if parted
+                else (found.query, found.statistics)
             )
+            found.passages[cid] = passage_of(db, held, query, statistics, found.text_of)
         return found.passages[cid]

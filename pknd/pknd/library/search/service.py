@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import aclosing
+from functools import partial
 from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
@@ -16,13 +18,14 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut, Finished, TopChanged
 from pkn_protocol.search.filters import TypedFilters, split_filters
 from pkn_protocol.search.patience import PeerCandidate
-from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query, sent_part
+from pkn_protocol.search.query import BadQuery, EmptyQuery, sent_part
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import QueryUpdate
 from pknd.library.items.summaries import Holders
 from pknd.library.search.comments import with_commented
+from pknd.library.search.compounds import scored_as_joined
 from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.hints import hint_for, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
@@ -30,9 +33,10 @@ from pknd.library.search.peer_answers import PeerAnswers
 from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
 from pknd.library.search.query_filters import wanted_by
 from pknd.library.search.results import Findings, Presenter, Shown
+from pknd.library.search.second_try import with_second_try
 from pknd.library.search.strangers import Strangers
-from pknd.library.search.suggestions import unknown_words
 from pknd.library.search.texts import Texts, once_read
+from pknd.library.search.understanding import understand
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -41,7 +45,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, query_languages
-from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.index.unread_feed import has_unread
 
 _MORE_THAN_SHOWN = 4
 """Matches are looked at for each that is shown: several may be one text."""
@@ -87,6 +91,11 @@ class Queries:
     async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
         """Give a first result from the disk, then one whenever answers change the top; the last one is
         final."""
+        async with aclosing(with_second_try(request, self._ask_once)) as updates:
+            async for update in updates:
+                yield update
+
+    async def _ask_once(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
         began = self._env.monotonic()
         alone = request.scope is Scope.LOCAL or not self._network.links
         state, first = await self._local(request, alone=alone)
@@ -123,9 +132,16 @@ class Queries:
                 self._silences[device] = self._silences.get(device, 0) + 1
             self._slow -= fan.slow.keys()
             self._slow |= {device for device, slow in fan.slow.items() if slow}
-        last = first if alone or not (fan.asked or state.unknown) else None
+        last = first if alone or not (fan.asked or state.understood.meant) else None
         yield QueryUpdate(
             await self._result(request, state, fan, began, last, final=True, complete=complete), final=True
+        )
+
+    def _are_records_arriving(self) -> bool:
+        near = self._people.view.distances
+        return self._sync.progress().known > 0 or any(
+            peer.link.peer.author in near and not peer.in_step.is_set()
+            for peer in self._sync.peers().values()
         )
 
     def _is_in_step(self, device: DeviceId) -> bool:
@@ -171,7 +187,8 @@ class Queries:
         """Enter the best matches by the index, by their texts, and by comments on them."""
         query, statistics, text_of = found.query, found.statistics, found.text_of
         weights = self._config.config.rank_weights
-        hits = local_query(
+        ranked = partial(
+            local_query,
             db,
             query,
             statistics,
@@ -185,7 +202,10 @@ class Queries:
             rank_weights=weights,
             withheld=withheld,
         )
-        hits = scored_by_texts(db, hits, query, statistics, text_of=text_of, doubted=view.doubted)
+        hits = scored_by_texts(db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted)
+        if parted := found.understood.parted:
+            hits += ranked(scored=scored_as_joined(db, parted, query, statistics))
+            hits = list({hit.held.rowid: hit for hit in hits}.values())
         hits, found.comments = with_commented(
             db,
             hits,
@@ -217,18 +237,20 @@ class Queries:
         try:
             words, typed = split_filters(request.query)
             langs = query_languages(db, self._config.config.lang)
-            query = parse_query(words, langs, lambda word: stems_beginning_with(db, word, langs))
+            wanted = wanted_by(db, view, request, typed, self._env.now())
+            understood = understand(
+                db, index, words, langs, wanted, text_of=self._text_of, as_typed=request.as_typed
+            )
         except BadQuery as error:
             if isinstance(error, EmptyQuery) and (filters := typed_filters(request, typed)):
                 message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
                 raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filters)) from error
             raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
-        wanted = wanted_by(db, view, request, typed, self._env.now())
-        index.look_up(query.stems)
+        query = understood.query
         left_out = self._strangers.left_out(db, view.distances, withheld)
         statistics = statistics_of(db, query, index, left_out)
         sent = sent_part(query, told_statistics(db, query, index, left_out))
-        return Findings(query, statistics, sent, wanted, langs, unknown_words(query, index))
+        return Findings(query, statistics, sent, wanted, understood, has_unread(db))
 
     def _candidates(self, state: Findings, request: QueryRequest) -> list[PeerCandidate]:
         view, scope = self._people.view, request.scope
@@ -331,9 +353,10 @@ class Queries:
             groups = await found.grouped(view, request)
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
+        arriving = found.unread or self._are_records_arriving()
         return QueryResult(
             query=request.query,
-            complete=complete,
+            complete=complete and (bool(shown.hits) or not arriving),
             peers_known=len(self._network.links),
             peers_asked=fan.asked,
             peers_answered=fan.answers,
@@ -341,4 +364,6 @@ class Queries:
             hits=shown.hits,
             hint=hint_for(found.query, found=bool(shown.hits)),
             did_you_mean=shown.meant,
+            corrected=found.understood.corrected,
+            arriving=arriving,
         )

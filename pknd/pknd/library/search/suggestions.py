@@ -3,27 +3,30 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
-
-import numpy as np
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from pkn_protocol.control.query import Suggestion
+from pkn_protocol.number_sets import are_among
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.spelling import stems_of_slips, written_with
+from pkn_protocol.text.languages import primary
 from pknd.library.search.local import admitted
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.postings import documents_of
+from pknd.storage.store.index.postings import Words
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
 MOST_WORDS = 3
 """Words of a query for which others are looked for: each costs a thousand looks into the index."""
 _MOST_STEMS = 6
-"""Of the stems that may have been meant, those that most documents have are looked at."""
+"""Of the stems that may have been meant, the likeliest are looked at."""
 _MOST_DOCUMENTS = 6
 """Of each stem's documents the newest are read until the word is seen."""
+_MOST_FILTERED = 200
+_MOST_CONTEXT = 8
 _TEXT_CHARS = 20_000
 
 
@@ -36,49 +39,68 @@ def unknown_words(query: Query, index: IndexReader) -> list[str]:
         and not index.frequency(term.stems, public_only=False)
         and not have_comments(index, term.stems)
     ]
-    return list(dict.fromkeys(unknown))[:MOST_WORDS]
+    return list(dict.fromkeys(unknown))
+
+
+class Meant(NamedTuple):
+    """`lang` is that of the text with the word. It `fits` if it occurs with a word of the query."""
+
+    suggestion: Suggestion
+    lang: str
+    fits: bool
 
 
 def suggestions(
     db: sqlite3.Connection,
-    words: Collection[str],
+    index: IndexReader,
+    query: Query,
+    words: Sequence[str],
     langs: Collection[str],
-    *,
-    now: int,
+    wanted: Filter,
     text_of: TextOf,
-    index: IndexReader | None = None,
-) -> tuple[Suggestion, ...]:
-    """For each word another one letter away, which most documents here have: as it was written in one of
-    them, since one stem's hash may be another's too."""
-    index = IndexReader(db) if index is None else index
-    found = (_suggestion(db, index, word, langs, now, text_of) for word in words)
-    return tuple(one for one in found if one is not None)
+) -> list[Meant]:
+    """For unknown words of a query, another one letter away.
+
+    It is given as a `wanted` document writes it, since one stem's hash may be another's too.
+    """
+    if not words:
+        return []
+    telling = [term for term in query.terms if not stop_languages(term.word)][:_MOST_CONTEXT]
+    context = [index.documents(term.stems)[0] for term in telling]
+    found = (_suggestion(db, index, word, context, langs, wanted, text_of) for word in words[:MOST_WORDS])
+    return [one for one in found if one is not None]
 
 
 def _suggestion(
-    db: sqlite3.Connection, index: IndexReader, word: str, langs: Collection[str], now: int, text_of: TextOf
-) -> Suggestion | None:
+    db: sqlite3.Connection,
+    index: IndexReader,
+    word: str,
+    context: Sequence[Words],
+    langs: Collection[str],
+    wanted: Filter,
+    text_of: TextOf,
+) -> Meant | None:
     meant = stems_of_slips(word, langs)
-    stems = np.array(sorted(meant), np.uint32)
-    counts = index.counts(stems)
-    held = np.flatnonzero(counts)
-    # Most documents first, then by what the word is, so that the same is said each time.
-    ordered = sorted(held, key=lambda place: (-int(counts[place]), meant[int(stems[place])]))
-    for place in ordered[:_MOST_STEMS]:
-        stem = int(stems[place])
-        for document in _newest(db, index, stem, now):
+    docs = {stem: index.documents([stem])[0] for stem in index.held(meant)}
+    # The share of each other word's documents: a rare word says most.
+    fit = {
+        stem: sum(float(are_among(others, docs[stem]).mean()) for others in context if len(others))
+        for stem in docs
+    }
+    # Last by what the word is, so that the same is said each time.
+    ordered = sorted(docs, key=lambda stem: (-fit[stem], -len(docs[stem]), meant[stem]))
+    for stem in ordered[:_MOST_STEMS]:
+        for document in _newest(db, docs[stem], wanted):
             lang = getattr(document.record.body, "lang", None) or ""
             written = written_with(_texts(db, document, text_of), lang, stem, meant[stem])
             if written is not None:
-                return Suggestion(word, written, int(counts[place]))
+                return Meant(Suggestion(word, written, len(docs[stem])), primary(lang), fit[stem] > 0)
     return None
 
 
-def _newest(db: sqlite3.Connection, index: IndexReader, stem: int, now: int) -> Iterator[Held]:
-    docs = {doc for entries in index.list_of(stem).entries() for doc in documents_of(entries).tolist()}
-    newest = sorted(docs - index.forgotten, reverse=True)[:_MOST_DOCUMENTS]
-    allowed = admitted(db, newest, Filter(now=now))
-    return (held_of_row(allowed[doc]) for doc in newest if doc in allowed)
+def _newest(db: sqlite3.Connection, docs: Words, wanted: Filter) -> Iterator[Held]:
+    allowed = admitted(db, docs[-_MOST_FILTERED:].tolist(), wanted)
+    return (held_of_row(allowed[doc]) for doc in sorted(allowed, reverse=True)[:_MOST_DOCUMENTS])
 
 
 def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]:

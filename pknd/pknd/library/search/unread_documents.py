@@ -44,6 +44,7 @@ class Unread:
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source.
     `plain`: its postings are those of the first releases. `extracted`: what was found in its `file`.
+    `outdated`: its postings lack the forms of its words.
     """
 
     doc: int
@@ -55,6 +56,7 @@ class Unread:
     doubted: bool
     text: str | None
     extracted: DocumentText | None = None
+    outdated: bool = False
 
     @property
     def file(self) -> Payload | None:
@@ -97,7 +99,7 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
     """Read the newest documents that are `among` some, or are not."""
     rows = db.execute(
-        "SELECT doc, plain, public, doc IN (SELECT doc FROM whole_document),"
+        "SELECT doc, plain, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
         " FROM unread_document JOIN document USING (doc)"
         " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
@@ -105,14 +107,24 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
     )
     found: list[Unread] = []
     size, all_in_doubt = 0, all_doubted(db)
-    for doc, plain, public, is_whole, is_here in rows.fetchall():
+    for doc, plain, outdated, public, is_whole, is_here in rows.fetchall():
         held = get_row(db, doc)
         if held is None:
             continue
         text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
         doubted = held.record.author in all_in_doubt
         found.append(
-            Unread(doc, held.record, bool(public), bool(is_whole), bool(is_here), bool(plain), doubted, text)
+            Unread(
+                doc,
+                held.record,
+                bool(public),
+                bool(is_whole),
+                bool(is_here),
+                bool(plain),
+                doubted,
+                text,
+                outdated=bool(outdated),
+            )
         )
         size += 0 if text is None else len(text)
         if size >= AT_ONCE_BYTES:
@@ -162,6 +174,8 @@ def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> 
     if document_of(one.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
         return Change(one, text, anew=not (one.is_here and one.is_whole and one.extracted is None))
+    if one.outdated and (text is not None or not one.is_whole):
+        return Change(one, text, anew=True)
     if one.is_whole or not isinstance(item, Item):
         # The words of a text that has gone are known only to the index. One that is here may lack its vector.
         return Change(one, text, anew=one.is_whole and not one.is_here)

@@ -280,7 +280,7 @@ SETTINGS: dict[str, SettingRule] = {
         LANGUAGE_HINT,
         'lang = "de"',
         "Language of texts that name none and are too short to detect it. "
-        "Other endings of a word are found in English, German, French, Spanish and Russian.",
+        "It decides which other endings of a word are found.",
     ),
     "max_disk": SettingRule(
         _size_from(_LEAST_DISK),

@@ -16,6 +16,7 @@ from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, length_c
 from pknd.library.search.peer_answers import PeerAnswers
 from pknd.library.search.peer_query import PeerHit
 from pknd.library.search.results import Findings
+from pknd.library.search.understanding import Understood
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -45,7 +46,7 @@ async def test_while_many_answers_are_scored_others_are_served(env: Environment)
     incoming = PeerAnswers(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
-    state = Findings(query, figures, None, Filter(now=NOW), {"en"})
+    state = Findings(query, figures, None, Filter(now=NOW), Understood(query))
     found = answers()
     scoring = asyncio.create_task(incoming.scored(state, found))
     began = turn = time.perf_counter()

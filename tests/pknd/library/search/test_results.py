@@ -12,6 +12,7 @@ from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.library.items.summaries import Holders
 from pknd.library.search.results import Findings, Presenter
+from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
 from tests.support.people import NOW, Person
@@ -21,7 +22,7 @@ def findings(text: str, people: list[Person], confirmed: set[int]) -> Findings:
     """One note of each, the first the best."""
     query = parse_query(text, {"en"})
     figures = Statistics(1, 1.0, (1,) * len(query.terms))
-    found = Findings(query, figures, None, Filter(now=NOW), {"en"})
+    found = Findings(query, figures, None, Filter(now=NOW), Understood(query))
     for place, person in enumerate(people):
         held = Held(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)

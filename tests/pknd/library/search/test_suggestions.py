@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-import time
 
 import numpy as np
 import pytest
@@ -19,7 +18,7 @@ from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader, add_terms
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import Filter, Held
 from pknd.storage.store.social.people import set_opinion
 from tests.support.people import NOW, Person
 
@@ -32,7 +31,15 @@ def known(db: sqlite3.Connection, anna: Person) -> None:
 def suggest(db: sqlite3.Connection, text: str, *langs: str) -> tuple[Suggestion, ...]:
     query = parse_query(text, langs or ("en",))
     words = unknown_words(query, IndexReader(db))
-    return suggestions(db, words, langs or ("en",), now=NOW, text_of=lambda _db, _held: None)
+    return suggested(db, words, langs or ("en",), lambda _db, _held: None)
+
+
+def suggested(db, words, langs, text_of) -> tuple[Suggestion, ...]:
+    query = parse_query(" ".join(("the", *words)), langs)
+    return tuple(
+        one.suggestion
+        for one in suggestions(db, IndexReader(db), query, words, langs, Filter(now=NOW), text_of)
+    )
 
 
 def test_the_word_that_most_items_have_is_suggested_as_it_is_written(
@@ -69,12 +76,12 @@ def test_a_word_that_only_a_text_has_is_seen_there(db: sqlite3.Connection, anna:
     )
     ingest(db, anna.record("note", item), now=NOW)
     words = ("latral",)
-    assert suggestions(db, words, ("en",), now=NOW, text_of=lambda _db, _held: None) == ()
+    assert suggested(db, words, ("en",), lambda _db, _held: None) == ()
 
     def text(_db: sqlite3.Connection, _held: Held) -> str:
         return "about lateral drift"
 
-    [found] = suggestions(db, words, ("en",), now=NOW, text_of=text)
+    [found] = suggested(db, words, ("en",), text)
     assert found.instead == "lateral"
 
 
@@ -108,10 +115,6 @@ def test_counts_of_many_stems_are_those_of_each(db: sqlite3.Connection) -> None:
 
 def test_a_suggestion_is_a_bounded_search(db: sqlite3.Connection, anna: Person) -> None:
     ingest(db, anna.note("Boundary"), now=NOW)
-    began = time.perf_counter()
-    query = parse_query(" ".join("x" * 20 + letter for letter in "abcdefgh"), ("en",))
-    words = unknown_words(query, IndexReader(db))
-    assert len(words) == 3
-    assert suggestions(db, words, ("en",), now=NOW, text_of=lambda _db, _held: None) == ()
-    # Hundreds of times what it takes; a search without bounds takes longer still.
-    assert time.perf_counter() - began < 20
+    words = [f"boundary{letter}" for letter in "abcfghjk"]
+    found = suggested(db, words, ("en",), lambda _db, _held: None)
+    assert [one.word for one in found] == words[:3]

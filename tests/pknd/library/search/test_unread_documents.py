@@ -61,7 +61,9 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     if plain:
         # As the release before this one left them.
         add_documents(db, [NewDocument(rowid, record, True, plain=True) for rowid, record, _ in documents])
-        db.executemany("INSERT INTO unread_document VALUES (?, 1)", [(rowid,) for rowid, *_ in documents])
+        db.executemany(
+            "INSERT INTO unread_document (doc, plain) VALUES (?, 1)", [(rowid,) for rowid, *_ in documents]
+        )
     for rowid, *_ in documents:
         set_complete(db, rowid)
     changes = changes_of(

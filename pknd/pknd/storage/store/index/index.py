@@ -186,16 +186,18 @@ def remove_document(db: sqlite3.Connection, rowid: int) -> None:
 def is_tidy(db: sqlite3.Connection) -> bool:
     """Tell whether `tidy_some` has no work."""
     forgotten = db.execute("SELECT 1 FROM forgotten_document LIMIT 1").fetchone() is not None
-    return not (forgotten or runs.is_merge_due(db))
+    return not (forgotten or runs.is_merge_due(db) or vocabulary.is_count_due(db))
 
 
 def tidy_some(db: sqlite3.Connection) -> None:
-    """Do one merge step, or purge removed documents, in some tens of milliseconds."""
+    """Do one merge step, purge removed documents or count words, in some tens of milliseconds."""
     gone = forgotten(db)
     if runs.is_merge_due(db):
         runs.merge_some(db, gone)
-    else:
+    elif gone:
         tidy_now(db)
+    else:
+        vocabulary.count_some(db)
 
 
 def tidy_now(db: sqlite3.Connection) -> None:
@@ -295,6 +297,11 @@ class IndexReader:
         gone = np.array(list(self.forgotten), np.uint32)
         every, public = (_documents(parts, public_only=only) for only in (False, True))
         return every[~are_among(every, gone)], public[~are_among(public, gone)]
+
+    def held(self, stems: Iterable[int]) -> frozenset[int]:
+        """Pick the stems that some document has, or had."""
+        ordered = np.array(sorted(set(stems)), np.uint32)
+        return frozenset(ordered[self.counts(ordered) > 0].tolist() if len(ordered) else ())
 
     def counts(self, stems: Words) -> NDArray[np.int64]:
         """Count the documents of each sorted stem, including removed ones."""

@@ -20,10 +20,12 @@ class UnreadFeed:
         self._tell = from_any_thread(listener)
 
     def after_commit(self) -> None:
-        if self._tell is None:
-            return
-        [unread] = self._connection.execute(
-            "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
-        ).fetchone()
-        if unread:
+        if self._tell is not None and has_unread(self._connection):
             self._tell()
+
+
+def has_unread(db: sqlite3.Connection) -> bool:
+    [unread] = db.execute(
+        "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
+    ).fetchone()
+    return bool(unread)

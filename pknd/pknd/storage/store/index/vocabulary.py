@@ -1,45 +1,83 @@
 """Word lists for prefix search, since the index has only hashes.
 
-Like the texts, they are stored unencrypted. Each is deleted with its document.
+Each document has its list. In idle time the lists are counted into one sorted table, so an import does not
+wait for that. Like the texts, the words are stored unencrypted. They are deleted with their documents.
 """
 
 from __future__ import annotations
 
 import glob
+import json
 import re
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable
+from contextlib import closing
 
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.text.analysis import query_stems
+from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.vocabulary import listed_form, listed_words
 from pknd.storage.store.rows import insert_rows
 
 MOST_WORDS = 200
 """A prefix expands to this many of its most frequent words."""
 _MOST_READ = 10_000
-"""Newest documents scanned to expand a prefix."""
+"""Newest uncounted lists that are scanned to expand a prefix."""
+_FEW_UNCOUNTED = 100
+"""Scanning so many lists costs less than writing all over the table after each new note."""
+_COUNTED_CHARS = 200_000
+"""Of lists in one step."""
+_UNCOUNTED = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
 def put(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
     """Store the words of each (number, record, `IndexedText.words`), with title, tags and file name."""
     rows = [(doc, _listed(record, words)) for doc, record, words in documents]
-    insert_rows(db, "INSERT OR REPLACE INTO document_words (doc, words)", 2, rows)
+    if rows:
+        # REPLACE would not run the trigger that takes the old words out of the count.
+        docs = json.dumps([doc for doc, _ in rows])
+        db.execute("DELETE FROM document_words WHERE doc IN (SELECT value FROM json_each(?))", (docs,))
+        insert_rows(db, "INSERT INTO document_words (doc, words)", 2, rows)
+
+
+def is_count_due(db: sqlite3.Connection) -> bool:
+    found = db.execute("SELECT 1 FROM uncounted_words LIMIT 1 OFFSET ?", (_FEW_UNCOUNTED,))
+    return found.fetchone() is not None
+
+
+def count_some(db: sqlite3.Connection) -> None:
+    """Count the oldest lists into the sorted table."""
+    counts: Counter[str] = Counter()
+    last, chars = -1, 0
+    with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED} ORDER BY doc")) as lists:  # noqa: S608
+        while chars < _COUNTED_CHARS and (row := lists.fetchone()):
+            last, words = row
+            counts.update(set(words.split("\n")[1:]))
+            chars += len(words)
+    db.execute(
+        "INSERT INTO word (word, documents) SELECT key, value FROM json_each(?) WHERE true"
+        " ON CONFLICT DO UPDATE SET documents = documents + excluded.documents",
+        (json.dumps(counts, sort_keys=True, ensure_ascii=False),),
+    )
+    db.execute("DELETE FROM uncounted_words WHERE doc <= ?", (last,))
 
 
 def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collection[str]) -> set[int]:
     """Return the stems of the words with a prefix, in the given languages."""
-    sought = "\n" + listed_form(beginning)
-    word = re.compile(re.escape(sought) + "[^\n]*")
-    counts: Counter[str] = Counter()
+    sought = listed_form(beginning)
+    counted = db.execute(
+        "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
+        (sought, f"{sought}\U0010ffff", MOST_WORDS),
+    )
+    counts = Counter(dict(counted.fetchall()))
+    word = re.compile(f"\n({re.escape(sought)}[^\n]*)")
     # GLOB takes some two thirds of the time of instr.
     for (words,) in db.execute(
-        "SELECT words FROM document_words WHERE words GLOB ? ORDER BY doc DESC LIMIT ?",
-        (f"*{glob.escape(sought)}*", _MOST_READ),
+        f"SELECT words FROM {_UNCOUNTED} WHERE words GLOB ? ORDER BY doc DESC LIMIT ?",  # noqa: S608
+        (f"*\n{glob.escape(sought)}*", _MOST_READ),
     ):
         counts.update(word.findall(words))
-    return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in query_stems(found, langs)}
+    return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in word_stems(found, langs)}
 
 
 def _listed(record: Record, words: str) -> str:

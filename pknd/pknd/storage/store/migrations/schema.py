@@ -31,6 +31,7 @@ from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.migrations.m28_places import places
 from pknd.storage.store.migrations.m29_item_names import item_names
+from pknd.storage.store.migrations.m30_words import words
 from pknd.storage.store.rows import parts, select_in
 
 SCHEMA_VERSION = 28
@@ -320,3 +321,4 @@ MIGRATIONS(name="0026_author_totals")(author_totals)
 MIGRATIONS(name="0027_teams")(teams)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)
+MIGRATIONS(name="0030_words")(words)

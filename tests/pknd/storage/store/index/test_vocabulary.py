@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.index.index import NewDocument, add_documents, remove_document
+from pknd.storage.store.index.index import NewDocument, add_documents, is_tidy, remove_document, tidy_some
 from pknd.storage.store.index.vocabulary import stems_beginning_with
 from tests.support.people import Person
 
@@ -50,3 +50,19 @@ def test_the_words_of_a_document_go_with_it(db: sqlite3.Connection) -> None:
     assert stems_beginning_with(db, "quag", ["en"])
     remove_document(db, 1)
     assert db.execute("SELECT * FROM document_words").fetchall() == []
+
+
+def test_counted_words_are_found_without_their_lists_and_go_with_the_last_document(
+    db: sqlite3.Connection,
+) -> None:
+    for doc in range(1, 150):
+        add(db, doc, "Note", "żółwie xylotomist" if doc < 3 else "ordinary")
+    before = stems_beginning_with(db, "xylo", ["en"])
+    while not is_tidy(db):
+        tidy_some(db)
+    assert db.execute("SELECT * FROM uncounted_words").fetchall() == []
+    remove_document(db, 1)
+    assert stems_beginning_with(db, "xylo", ["en"]) == before != set()
+    assert stems_beginning_with(db, "żół", ["en"])
+    add(db, 2, "Note", "ordinary")
+    assert db.execute("SELECT * FROM word").fetchall() == [("note", 147), ("ordinary", 147)]

@@ -1,0 +1,87 @@
+"""What a typing error or pasted quotes cost, and how often a right word is taken for an error."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+from collections.abc import Mapping
+from statistics import mean
+from string import ascii_lowercase
+
+from bench.circle_of_two import Member, member_with
+from bench.daemons import ask
+from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_there
+from bench.relevance import central_ndcg, ndcg
+from bench.report import Figure
+from pkn_protocol.text.analysis import analyse, normal_words
+
+_OTHER_SUBJECTS = "xquad-en-en"
+_RIGHT_WORDS = 500
+
+
+def run() -> list[Figure]:
+    figures: list[Figure] = []
+    for held in map(collection, filter(is_there, COLLECTIONS)):
+        with member_with(held) as member:
+            figures += _of(held, member)
+    return figures or [Figure(ABSENT, 0.0, "collections")]
+
+
+def _of(held: Collection, member: Member) -> list[Figure]:
+    def quality(asked: Mapping[str, str]) -> float:
+        return mean(ndcg(member.found(text), held.grades.get(number, {})) for number, text in asked.items())
+
+    chance = random.Random(1)
+    stems = Counter(stem for text in held.documents.values() for stem in set(analyse(text, "en")))
+    whole = {number: _words(text) for number, text in held.queries.items()}
+    short = {
+        number: sorted((word for word in words if stems[_stem(word)]), key=lambda word: stems[_stem(word)])[
+            :3
+        ]
+        for number, words in whole.items()
+    }
+    figures = [
+        Figure(
+            f"{held.name}, questions as pasted",
+            quality(held.queries) / central_ndcg(held),
+            "× central nDCG@10",
+            0.98,
+            at_least=True,
+        )
+    ]
+    for label, asked in (("a question", whole), ("its three rarest words", short)):
+        right = quality({number: " ".join(words) for number, words in asked.items()})
+        wrong = quality({number: _mistyped(words, chance) for number, words in asked.items()})
+        figures.append(
+            Figure(f"{held.name}, cost of one error in {label}", 100 * (1 - wrong / right), "%", 5)
+        )
+    if is_there(_OTHER_SUBJECTS):
+        others = _words(" ".join(collection(_OTHER_SUBJECTS).documents.values()))
+        absent = chance.sample([word for word in others if not stems[_stem(word)]], _RIGHT_WORDS)
+        # Beside a known word, since short words are corrected only there.
+        changed = mean(bool(ask(member.client, f"{word} method")["corrected"]) for word in absent)
+        figures.append(Figure(f"{held.name}, right words and names changed", 100 * changed, "%", 5))
+    return figures
+
+
+def _words(text: str) -> list[str]:
+    return [
+        word
+        for word in dict.fromkeys(normal_words(text))
+        if word.isalpha() and len(word) > 2 and analyse(word, "en")
+    ]
+
+
+def _stem(word: str) -> int:
+    return analyse(word, "en")[0]
+
+
+def _mistyped(words: list[str], chance: random.Random) -> str:
+    """Leave out, swap, replace or add one letter in one of the words."""
+    word = chance.choice(words)
+    at, letter = chance.randrange(len(word) - 1), chance.choice(ascii_lowercase)
+    one, two = word[at], word[at + 1]
+    slip = chance.choice(
+        [part for part in (two, two + one, letter + two, one + letter + two) if part != one + two]
+    )
+    return " ".join(word[:at] + slip + word[at + 2 :] if other == word else other for other in words)

@@ -1,0 +1,118 @@
+"""Words that one person writes as one and another as two (SPEC, Search, Compounds)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from itertools import pairwise, product
+
+import numpy as np
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.documents import full_text_score
+from pkn_protocol.search.names import MOST_WORDS, names_of
+from pkn_protocol.search.query import Query, Term, stop_languages
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.analysis import UNSPACED
+from pkn_protocol.text.asked import plain_words
+from pkn_protocol.text.inflection import word_stems
+from pkn_protocol.text.term_vector import packed_stems
+from pkn_protocol.text.whole import whole_stems
+from pkn_protocol.values import value_class
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.term_vectors import vector_of, with_stems_in_a_row
+from pknd.storage.store.index.vocabulary import stems_beginning_with
+from pknd.storage.store.records.lookup import get_row
+
+_MOST_PAIRS = 32
+_LEAST_PART = 3
+_MOST_CHARS = 32
+_MOST_EXAMINED = 1000
+"""Of the texts with both parts, the newest are examined for the parts in a row."""
+_MOST_FOUND = 40
+
+
+def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]) -> Query:
+    """Let two neighbouring words also match the one word that somebody made of them."""
+    free = {term.word for term in query.unquoted}
+    pairs = {
+        (one, other): word_stems(one + other, langs)
+        for one, other in pairwise(plain_words(query.text)[:_MOST_PAIRS])
+        if len(one) + len(other) > _LEAST_PART
+        and (one != "a" and len(other) > 1 and _is_spelt(one + other))
+        and all(word in free or stop_languages(word) for word in (one, other))
+        and not (stop_languages(one) and stop_languages(other))
+    }
+    held = index.held(stem for stems in pairs.values() for stem in stems)
+    for (one, other), stems in pairs.items():
+        # A hash may be another word's too.
+        if stems & held and (written := stems & stems_beginning_with(db, one + other[:2], langs)):
+            query = query.also_matching({one: written, other: written})
+    return query
+
+
+@value_class
+class Parted:
+    """A `word` of a query, and the documents that write it as two words with these `stems`."""
+
+    word: str
+    stems: tuple[int, int]
+    docs: tuple[int, ...]
+
+
+def parted(
+    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], unknown: Collection[str]
+) -> list[Parted]:
+    """Find the words that some texts write as two. Of a long question only the `unknown` ones are tried."""
+    words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
+    cuts = [
+        (word, word_stems(word[:at], langs), word_stems(word[at:], langs))
+        for word in dict.fromkeys(filter(_is_spelt, words))
+        for at in range(_LEAST_PART, len(word) - _LEAST_PART + 1)
+    ]
+    held = index.held(stem for _, first, second in cuts for stem in first | second)
+    found = []
+    for word, first, second in cuts:
+        for one, other in product(first & held, second & held):
+            both = np.intersect1d(index.documents([one])[0], index.documents([other])[0], assume_unique=True)
+            docs = with_stems_in_a_row(db, both[-_MOST_EXAMINED:].tolist(), (one, other), most=_MOST_FOUND)
+            if docs:
+                found.append(Parted(word, (one, other), tuple(docs)))
+    return found
+
+
+def scored_as_joined(
+    db: sqlite3.Connection, words: Sequence[Parted], query: Query, statistics: Statistics
+) -> Iterator[tuple[int, float]]:
+    """Score the documents that part words as if they did not, unless they have an excluded word."""
+    excluded = frozenset(stem for term in query.excluded for stem in term.stems)
+    for doc in {doc for one in words for doc in one.docs}:
+        held = get_row(db, doc)
+        vector = None if held is None else vector_of(db, held)
+        if held is None or vector is None or not isinstance(item := held.record.body, Item):
+            continue
+        if excluded and (vector.counts(excluded) or not excluded.isdisjoint(names_of(item))):
+            continue
+        for one in words:
+            two = packed_stems(one.stems)
+            vector = vector._replace(
+                stems=vector.stems.replace(two, packed_stems([min(word_stems(one.word, ()))]))
+            )
+            if two in packed_stems(whole_stems(item.title, item.lang or "")):
+                item = replace(item, title=f"{item.title} {one.word}")
+        yield doc, full_text_score(item, vector, query, statistics)
+
+
+def with_parts(query: Query, words: Sequence[Parted], statistics: Statistics) -> tuple[Query, Statistics]:
+    """Add the parts as terms, so that a passage shows and marks them."""
+    parts = tuple(Term(one.word, frozenset([stem])) for one in words for stem in one.stems)
+    frequencies = tuple(len(one.docs) for one in words for _ in one.stems)
+    return (
+        replace(query, terms=query.terms + parts),
+        replace(statistics, frequencies=statistics.frequencies + frequencies),
+    )
+
+
+def _is_spelt(word: str) -> bool:
+    return len(word) <= _MOST_CHARS and word.isalpha() and UNSPACED.search(word) is None

@@ -1,0 +1,25 @@
+"""Word lists of languages, which tell a mistyped word from a right one that nobody here has written."""
+
+from __future__ import annotations
+
+import gzip
+from collections.abc import Collection
+from importlib.resources import files
+
+from pkn_protocol.text.languages import STEMMERS
+from pkn_protocol.text.snowball import stemmer
+
+LANGUAGES = frozenset({"de", "en", "es", "eu", "fr", "it", "lv", "nl", "pt", "ru"})
+_FEW_FORMS = frozenset({"es", "ru"})
+"""These lists lack most inflected forms."""
+
+
+def right_words(words: Collection[str], lang: str) -> set[str]:
+    """Pick the normal words that one of `LANGUAGES` has."""
+    # The library would keep each list as tens of MiB of objects. Searching its file takes milliseconds.
+    listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
+    return {word for word in words if _entry(word, lang).encode() in listed}
+
+
+def _entry(word: str, lang: str) -> str:
+    return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _FEW_FORMS else f'"{word}"'

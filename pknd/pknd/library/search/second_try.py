@@ -1,0 +1,68 @@
+"""Queries that are asked again in another way, once the peers have answered."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing
+from dataclasses import replace
+from typing import TypeAlias
+
+from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
+from pkn_protocol.search.filters import split_filters
+from pkn_protocol.search.query import parse_query, without_phrases
+from pknd.base.services import QueryUpdate
+
+Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
+_Ask: TypeAlias = Callable[[QueryRequest], Updates]
+_LEAST_OTHER_WORDS = 2
+"""With fewer words beside it, a phrase is the very thing that is sought."""
+
+
+async def final_result(updates: Updates) -> QueryResult:
+    """Wait for the result after everybody who was asked has answered."""
+    async with aclosing(updates):
+        return [update async for update in updates][-1].result
+
+
+async def with_second_try(request: QueryRequest, ask: _Ask) -> Updates:
+    async with aclosing(ask(request)) as updates:
+        async for update in updates:
+            if update.final and not request.as_typed:
+                yield replace(update, result=await _tried_again(request, update.result, ask))
+            else:
+                yield update
+
+
+async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
+    request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
+    if not set(first.corrected) <= set(first.did_you_mean):
+        # A peer has the word that was taken for a typing error.
+        second = await final_result(ask(replace(request, as_typed=True)))
+        second = second if second.hits else first
+    elif not first.hits and '"' in request.query:
+        second = await _without_phrases(request, first, ask)
+    else:
+        return first
+    if second.hits is first.hits:
+        return second
+    return replace(second, query=first.query, elapsed_ms=first.elapsed_ms + second.elapsed_ms)
+
+
+async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
+    """Show what a pasted question finds without its quotes. For a bare phrase that is only offered."""
+    query = parse_query(split_filters(request.query)[0], ())
+    if not query.phrases:
+        return first
+    is_question, unquoted = len(query.unquoted) >= _LEAST_OTHER_WORDS, without_phrases(request.query)
+    scope = request.scope if is_question else Scope.LOCAL
+    second = await final_result(ask(replace(request, query=unquoted, scope=scope)))
+    if not second.hits:
+        return first
+    if not is_question:
+        return replace(
+            first, unquoted=unquoted, hint="no item has the phrase; without quotes there are results"
+        )
+    hits = tuple(replace(hit, confirmed=False) for hit in second.hits)
+    return replace(
+        second, hits=hits, unquoted=unquoted, hint="no item has the phrase; these results are without it"
+    )

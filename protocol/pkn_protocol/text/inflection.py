@@ -1,0 +1,78 @@
+"""Word forms in the languages that analysis 1 does not stem (SPEC, Text, The local index)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pkn_protocol.text.analysis import WORD_CHARS, query_stems, stem_hash
+from pkn_protocol.text.languages import analysed_as, primary
+from pkn_protocol.text.normal import without_accents
+from pkn_protocol.text.snowball import stemmer
+
+LOCAL_STEMMERS = {
+    "ar": "arabic",
+    "bs": "serbian",
+    "ca": "catalan",
+    "cs": "czech",
+    "da": "danish",
+    "el": "greek",
+    "eo": "esperanto",
+    "et": "estonian",
+    "eu": "basque",
+    "fa": "persian",
+    "fi": "finnish",
+    "ga": "irish",
+    "hi": "hindi",
+    "hr": "serbian",
+    "hu": "hungarian",
+    "hy": "armenian",
+    "id": "indonesian",
+    "it": "italian",
+    "lt": "lithuanian",
+    "nb": "norwegian",
+    "ne": "nepali",
+    "nl": "dutch",
+    "nn": "norwegian",
+    "no": "norwegian",
+    "pl": "polish",
+    "pt": "portuguese",
+    "ro": "romanian",
+    "sr": "serbian",
+    "st": "sesotho",
+    "sv": "swedish",
+    "ta": "tamil",
+    "tr": "turkish",
+    "yi": "yiddish",
+}
+"""Language to Snowball algorithm."""
+
+
+def read_as(lang: str) -> str:
+    """Return the language in which the local index reads a tag's texts."""
+    return subtag if (subtag := primary(lang)) in LOCAL_STEMMERS else analysed_as(lang)
+
+
+def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
+    """Return the stems that the local index may have for a normal word."""
+    stemmed = LOCAL_STEMMERS.keys() & map(primary, langs)
+    return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed)
+
+
+class LocalStemmer:
+    """The stemmer of one of `LOCAL_STEMMERS`. Threads must not share it."""
+
+    def __init__(self, language: str) -> None:
+        self._algorithm = LOCAL_STEMMERS[language]
+        self._stemmed = stemmer(self._algorithm)
+
+    def stem_of(self, word: str) -> int:
+        """Hash a normal word's stem."""
+        return self._hashed(self._stemmed(word[:WORD_CHARS]) or word)
+
+    def asked_by(self, word: str) -> tuple[int, int]:
+        """Hash a question's word also as it is. It is often the stem of its other forms."""
+        return self.stem_of(word), self._hashed(word)
+
+    def _hashed(self, stem: str) -> int:
+        # With the language, so that Italian `pane` finds no English `pan`.
+        return stem_hash(f"{self._algorithm} {without_accents(stem)}")

@@ -1,0 +1,36 @@
+"""Frequent words that tell languages which neither their script nor the table of `letters` tells."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+# None of them is frequent in a neighbouring language.
+_WORDS = {
+    "ca": "amb els però això aquest aquesta aquests dels també molt són hem més seva perquè fins quan pels",
+    "eo": "kaj estas estis ankaŭ kiu kiuj kiel tiu tio ĉi ĉiu ĉe aŭ havas povas kiam antaŭ ĉar",
+    "et": "ning või kuid oma mida seda selle kõik väga siis nagu veel kuidas pärast ainult peab kui aga",
+    "eu": "eta dira izan baina zuen dute egin behar dago hau edo dugu ziren gure beste ditu daude",
+    "fa": "است را این برای که از شده می یک هستند کنید بود",
+    "ga": "agus tá bhí atá níl bhfuil ach chun leis freisin beidh faoi sna raibh",
+    "hr": "što koji koja koje nije biti kako ili će može također takođe kada između nakon",
+    "id": "yang untuk dengan tidak dari itu akan pada adalah dalam juga atau sudah harus saya",
+    "lt": "yra kaip buvo arba iš apie į tačiau labai kuris kurie nuo reikia turi būti nėra",
+    "ne": "छ छन् र पनि गर्न भएको थियो लागि हुन्छ गरेको छैन हामी",
+    "no": "å ble blir etter noen noe seg hva mellom opp inn mye hadde vært ikkje uten gjøre",
+    "st": "hore empa haholo batho bakeng kapa hobane tse tsa motho",
+    "yi": "און איז דער פון פֿון ניט נישט זענען זײַנען האָט האט דאָס מיט אויף",
+}
+_LANGUAGE_OF = {word: lang for lang, words in _WORDS.items() for word in words.split()}
+_SIGNS = ".,;:!?\"'()*_«»„“”،؟।"
+_LEAST_SHARE = 25
+"""Of the words one in so many must tell the language."""
+
+
+def told_language(text: str, default: str) -> str | None:
+    """Return the language of which a text has two such words. One is enough for the writer's own."""
+    words = {word.strip(_SIGNS) for word in text.lower().split()}
+    counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))
+    for lang, count in counts.most_common():
+        if lang == default or (count > 1 and count * _LEAST_SHARE >= len(words)):
+            return lang
+    return None

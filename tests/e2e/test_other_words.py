@@ -1,0 +1,112 @@
+"""Texts are found despite typing errors, other compounds, other word forms and pasted quotes."""
+
+import pytest
+
+from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.records.ids import did_key
+from pkn_protocol.text.languages import guess_language
+from pknd.library.search.second_try import final_result
+from tests.support.inside import Inside
+from tests.support.liar import Liar
+from tests.support.links import linked
+
+NOTES = (
+    "# Timesheets\n\nHand them in on Friday.",
+    "# Expenses\n\nTravel is paid within a month. Keep each receipt in the fiber folder.",
+    "# Our work flows\n\nEvery work flow begins with a ticket.",
+    "# Rivers\n\nThey flow, and mills do the work. It takes time to fold a sheet, and a notch.",
+)
+FORMS = {
+    "it": ("Abbiamo piantato i pomodori vicino alla casa, e non sono ancora rossi.", "pomodoro"),
+    "pl": ("Jutro idziemy do biblioteki po nowe książki.", "ksiazka"),
+    "fi": ("Kokoukset ovat kirjastossa, mutta ovi on kiinni.", "kirjasto"),
+    "tr": ("Bu toplantılarda çok daha fazla kişi var.", "toplantı"),
+    "no": ("Etter møtet ble bilene vasket.", "bil"),
+    "id": ("Kami akan membaca laporan yang baru.", "baca"),
+    "lt": ("Mūsų knygose yra labai daug klaidų.", "knyga"),
+    "ca": ("Hem parlat amb els professors.", "professora"),
+    "el": ("Οι τιμές των βιβλίων ανέβηκαν.", "τιμή"),
+    "hi": ("हमने नई किताबों को मेज़ पर रखा।", "किताब"),
+    "ar": ("ذهبنا إلى المكتبات أمس", "مكتبة"),
+}
+
+
+@pytest.fixture
+async def daemon(tmp_path):
+    async with Inside("Ann", tmp_path).running() as running:
+        for text in NOTES:
+            await running.library.items.publish(PublishRequest(text=text))
+        yield running
+
+
+async def ask(daemon, words, **more):
+    return await final_result(daemon.library.queries.query(QueryRequest(words, **more)))
+
+
+async def titles(daemon, words, **more):
+    return [hit.title for hit in (await ask(daemon, words, **more)).hits]
+
+
+def marked(hit):
+    return [hit.passage[mark.start : mark.end] for mark in hit.marks]
+
+
+async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
+    result = await ask(daemon, "reciept")
+    assert [(one.word, one.instead) for one in result.corrected] == [("reciept", "receipt")]
+    assert [marked(hit) for hit in result.hits] == [["receipt"]]
+    assert (await daemon.library.discovering.who(WhoRequest("expnses"))).people
+    assert await titles(daemon, "reciept", as_typed=True) == []
+    for words in ("liberal", "botched", "gravel", '"reciept"', "reciept tag:other", "flwo"):
+        result = await ask(daemon, words)
+        assert (result.hits, result.corrected) == ((), ()), words
+    assert [one.instead for one in (await ask(daemon, "mills flwo")).corrected] == ["flow"]
+
+
+async def test_a_word_that_a_peer_has_is_no_typing_error(daemon):
+    ben = Liar("ben")
+    async with linked(ben, daemon):
+        ben.records = [ben.note("Expnses the band", time=1_700_000_000_000)]
+        result = await ask(daemon, "expnses", scope=Scope.EVERYONE)
+    assert ([hit.title for hit in result.hits], result.corrected) == (["Expnses the band"], ())
+
+
+async def test_compounds_are_found_as_one_word_and_as_two(daemon):
+    assert await titles(daemon, "time sheet") == ["Timesheets", "Rivers"]
+    [hit] = (await ask(daemon, "workflow")).hits
+    assert (hit.title, marked(hit)) == ("Our work flows", ["work", "flow"])
+    await daemon.library.items.publish(PublishRequest(text="# Tools\n\nThe workflow is slow."))
+    assert await titles(daemon, "workflows") == ["Our work flows", "Tools"]
+    assert await titles(daemon, "workflow -ticket") == await titles(daemon, '"workflow"') == ["Tools"]
+
+
+async def test_quotes_in_a_pasted_question_do_not_leave_it_empty(daemon):
+    question = 'When is "business travel" paid within the month?'
+    result = await ask(daemon, question)
+    assert [(hit.title, hit.confirmed) for hit in result.hits] == [("Expenses", False)]
+    assert result.query == question and "without" in result.hint
+    assert await titles(daemon, question, as_typed=True) == []
+    assert await titles(daemon, f'{question} -"fiber folder"') == []
+    bare = await ask(daemon, '"business travel"')
+    assert (bare.hits, bare.unquoted) == ((), "business travel")
+
+
+async def test_other_forms_of_a_word_are_found_in_texts_that_name_no_language(daemon):
+    for lang, (text, word) in FORMS.items():
+        assert guess_language(text, "en") == lang
+        await daemon.library.items.publish(PublishRequest(text=f"# 1\n\n{text}"))
+        [hit] = (await ask(daemon, word, as_typed=True)).hits
+        assert (hit.lang, len(hit.marks)) == (lang, 1)
+    assert await titles(daemon, "travelo", as_typed=True) == []
+
+
+async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_records(daemon):
+    assert (await ask(daemon, "zeppelin")).complete
+    ben = Liar("ben")
+    async with linked(ben, daemon):
+        await daemon.social.people.trust(did_key(ben.party.author), petname="Ben")
+        result = await ask(daemon, "zeppelin")
+        assert (result.arriving, result.complete) == (True, False)
+        assert (await ask(daemon, "receipt")).complete
