@@ -14,6 +14,7 @@ from pkn_cli.editing import edited_text, file_given
 from pkn_cli.failures import Failure
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
+from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EDIT, EditRequest, Published
@@ -29,6 +30,7 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a notes.md",
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit h2kq7xmv3a@3",
+        "pkn edit hr/ --folder people --circle team",
     ],
 )
 @click.argument("item")
@@ -37,6 +39,8 @@ from pkn_protocol.control.references import split_version
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="New tag, in place of all old ones; repeatable."
 )
+@click.option("--folder", metavar="PATH", help="Move it to this folder of the tree; / is the top.")
+@click.option("--circle", metavar="NAME", help="The circle whose folder is renamed, if ITEM ends in /.")
 @click.option("--no-tags", is_flag=True, help="Remove all tags.")
 @click.option("--lang", metavar="L", help="New language, such as en, de or pt-BR.")
 @click.option(
@@ -48,6 +52,8 @@ def edit(
     source: str | None,
     title: str | None,
     tags: tuple[str, ...],
+    folder: str | None,
+    circle: str | None,
     no_tags: bool,
     lang: str | None,
     kind: str | None,
@@ -72,9 +78,15 @@ def edit(
         title=title,
         tags=() if no_tags else tags or None,
         lang=lang,
+        folder=folder,
         kind=None if kind is None else Kind(kind),
         restore=source is None and split_version(item)[1] is not None,
     )
+    if circle is not None and (folder is None or not item.endswith("/")):
+        raise click.UsageError("--circle renames a folder: OLD/ --folder NEW", click.get_current_context())
+    if folder is not None and change == EditRequest(folder=folder):
+        move(app, item, folder, circle)
+        return
     if change == EditRequest():
         if (comment := comment_named(app, item)) is not None:
             item, change = comment.id, EditRequest(text=text_from_editor(comment.text))

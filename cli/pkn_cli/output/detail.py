@@ -81,6 +81,8 @@ def _about(item: ItemDetail) -> Iterator[str]:
         "" if item.duration_ms is None else length_of(item.duration_ms),
         "" if item.pages is None else count(item.pages, "page"),
         harmless(item.audience),
+        "" if item.folder == "/" else harmless(item.folder[1:]) + "/",
+        "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
         *(f"#{harmless(tag)}" for tag in item.tags),
     ]
     first, *others = _wrapped(" · ".join(filter(None, parts)))

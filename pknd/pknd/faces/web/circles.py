@@ -10,13 +10,13 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
-from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
+from pknd.faces.web.collections import folder_context
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 
-_ITEMS = 50
 _ACTS = "new|add|remove|admin|unlink|accept|delete|leave|join|continue|default"
 _Said = dict[str, list[str]]
 """The consequences of the last act in each circle, until its page has shown them."""
@@ -41,8 +41,7 @@ async def _all(request: web.Request) -> web.StreamResponse:
 async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, circle = await face.near(), await face.services.circles.circle(request.query.get("name", ""))
-    wanted = ListFilter(audience=circle.name, limit=_ITEMS, cursor=request.query.get("after"))
-    found = await face.services.items.listed(wanted) if circle.joined else None
+    pages = await folder_context(face, TreeRequest(circle.name), near) if circle.joined else {}
     people = circle.members if circle.owner_left else (circle.owner, *circle.members)
     members = {one.id for one in people}
     others = [one for one in _candidates(near) if one.id not in members]
@@ -62,8 +61,8 @@ async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
         is_default=is_default,
         circle=circle,
         near=near,
-        found=found,
         others=others,
+        **pages,
     )
 
 

@@ -36,6 +36,7 @@ from pknd.faces.web.words import (
     speaker_of,
     when,
 )
+from pknd.formats.html.outline import outline
 from pknd.formats.html.renderer import Renderer
 
 COOKIE = web.RequestKey("cookie", str)
@@ -139,6 +140,7 @@ class Face:
             "when": lambda time: when(time, self.now()),
             "size": amounts.size,
             "day": day,
+            "outline": outline,
             "digest": digest,
             "listed": listed,
             "sentence": sentence,
@@ -147,11 +149,15 @@ class Face:
             "way": way_on,
             "in_words": in_words,
         }
-        self._templates.globals |= {"old_trust": services.old_trust, "most_uploaded": MOST_COPIED_BYTES}
+        self._templates.globals |= {
+            "circle_names": services.collections.circle_names,
+            "old_trust": services.old_trust,
+            "most_uploaded": MOST_COPIED_BYTES,
+        }
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""
-        for name in ("base", "parts", "home", "search", "found"):
+        for name in ("base", "parts", "collection/parts", "collection/menu", "home", "search", "found"):
             self._templates.get_template(f"{name}.html")
 
     async def near(self) -> Near:

@@ -38,7 +38,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
     near, news, mine, questions, watches = await asyncio.gather(
         face.near(),
         services.news.news(limit=_NEWS_LINES, bundled=True),
-        services.items.listed(ListFilter(mine=True, limit=_LATELY)),
+        services.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
         services.news.watches(),
     )

@@ -6,17 +6,17 @@ import asyncio
 
 from aiohttp import web
 
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState
 from pkn_protocol.control.people import Person, Trust
-from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
+from pknd.faces.web.collections import folder_context
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.words import Speaker, speaker_of
 
 _MOST_STRANGERS = 20
 _KNOWN_TAGS = 5
-_WROTE = 8
 
 
 def routes() -> list[web.RouteDef]:
@@ -55,9 +55,9 @@ async def _one(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.services.people.person(request.match_info["person"])
     near = await face.near()
-    subjects, wrote, peers = await asyncio.gather(
+    subjects, pages, peers = await asyncio.gather(
         _subjects(face, person),
-        face.services.items.listed(ListFilter(author=person.id, limit=_WROTE)),
+        folder_context(face, TreeRequest(author=person.id), near),
         face.services.peers.peers(),
     )
     vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
@@ -68,9 +68,10 @@ async def _one(request: web.Request) -> web.StreamResponse:
         by=_placed(near, person),
         called=near.called(person),
         subjects=subjects,
-        wrote=wrote.items,
+        near=near,
         vouchers=vouchers,
         machines=[peer for peer in peers.peers if peer.author == person.id],
+        **pages,
     )
 
 

@@ -15,6 +15,7 @@ from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest
 from pknd.faces.web.threads import threads
+from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import measures
 from pknd.formats.html.renderer import as_written
@@ -55,8 +56,9 @@ async def _item(request: web.Request) -> web.StreamResponse:
         "item.html",
         item=detail,
         near=near,
+        tree=await tree_around(face, detail, near),
         by=by,
-        text=await _rendered(face, detail),
+        text=await rendered(face, detail),
         readers=await face.readers(detail, near),
         circles=await face.circles() if detail.audience == "public" and not by.own else (),
         threads=everybody,
@@ -83,7 +85,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     return await send_changes(request, current)
 
 
-async def _rendered(face: Face, item: ItemDetail) -> Markup | None:
+async def rendered(face: Face, item: ItemDetail) -> Markup | None:
     """Render an item's text; None where it is not here, or says no more than the title."""
     if item.text is None or item.text.strip() == item.title:
         return None

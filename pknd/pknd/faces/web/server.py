@@ -16,6 +16,7 @@ from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
 from pknd.faces.web import (
     circles,
+    collections,
     devices,
     editing,
     feeds,
@@ -84,6 +85,7 @@ def application(face: Face, acts: Acts) -> web.Application:
         versions,
         people,
         circles,
+        collections,
         invitations,
         machine,
         review,

@@ -52,6 +52,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             text=text if text.strip() else sheet.title,
             title=sheet.title or None,
             tags=sheet.tags,
+            folder=sheet.values.get("folder") or None,
             kind=_KINDS.get(sheet.values.get("kind", "")),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",

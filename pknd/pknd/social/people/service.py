@@ -37,7 +37,7 @@ from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.lookup import items_by_author
+from pknd.storage.store.records.places import notes_by_author
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.records.versions import set_near
@@ -123,7 +123,7 @@ class People:
         view, online = self.view, self.online()
 
         def work(db: sqlite3.Connection) -> PeopleShape:
-            counts, seen = items_by_author(db) if counted else {}, _last_seen(db)
+            counts, seen = notes_by_author(db) if counted else {}, _last_seen(db)
             everybody = {*known_authors(db), view.me}
             places = {**dict.fromkeys(view.companions, 1.5), **view.distances}
             ordered = sorted(everybody, key=lambda a: (places.get(a, 9), view.name(a)[0], a))
@@ -319,7 +319,7 @@ class People:
     async def _shown(self, author: AuthorId) -> Person:
         view, online = self.view, self.online()
         return await self._env.store.read(
-            lambda db: _person(db, author, view, online, items_by_author(db).get(author, 0), _last_seen(db))
+            lambda db: _person(db, author, view, online, notes_by_author(db).get(author, 0), _last_seen(db))
         )
 
     async def _tell(self) -> None:

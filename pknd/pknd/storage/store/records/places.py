@@ -16,7 +16,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row, items_by_author
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -91,8 +91,10 @@ def refresh_place(db: sqlite3.Connection, cid: Cid) -> None:
     _attach_pictures(db, _pictures_about(record, item))
 
 
-def attachments_by_owner(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    return dict(db.execute("SELECT owner, count(*) FROM place WHERE attached GROUP BY owner"))
+def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """Count each author's shown items, without attachments."""
+    attached = dict(db.execute("SELECT owner, count(*) FROM place WHERE attached GROUP BY owner"))
+    return {author: max(count - attached.get(author, 0), 0) for author, count in items_by_author(db).items()}
 
 
 def _row(

@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import Roster, open_roster
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import NO_ATTACHMENT, decoded
 from pknd.storage.store.settings import put_setting
 
 _CHOICE, _IN = "circle:", b"in"
@@ -96,11 +96,11 @@ def _roster(block: bytes, secret: bytes) -> Roster | None:
 
 
 def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
-    """Count the shown items sealed under these epochs."""
+    """Count the shown items sealed under these epochs, without attachments."""
     return sum(
         db.execute(
-            "SELECT count(*) FROM record AS outside JOIN record ON record.rowid = outside.inner"
-            " WHERE outside.scope = ? AND outside.wire AND record.head AND record.shown",
+            "SELECT count(*) FROM record AS outside JOIN record ON record.rowid = outside.inner"  # noqa: S608
+            f" WHERE outside.scope = ? AND outside.wire AND record.head AND record.shown AND {NO_ATTACHMENT}",
             (tag,),
         ).fetchone()[0]
         for tag in tags

@@ -1,0 +1,122 @@
+"""Pages of a collection: a folder with its front page, recent changes, and moves."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import aclosing
+from dataclasses import replace
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest
+from pkn_protocol.control.summaries import ItemList, ListFilter
+from pkn_protocol.records.paths import TOP
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.reading import rendered
+from pknd.faces.web.trees import TreeView, tree_around
+from pknd.faces.web.versions import may_edit
+from pknd.library.items.collections import no_folder
+
+_LISTED, _RECENT, _CHANGES, _NAMED = 100, 6, 50, 10
+_FETCH_SECONDS = 2.0
+_MOST_DIGITS = 9
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/mine", _mine),
+        web.get("/folder", _folder),
+        web.get("/recent", _recent),
+        web.get("/move", _move_form),
+        web.post("/move", _move),
+    ]
+
+
+async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: int = 0) -> dict[str, Any]:
+    """Gather what the templates in collection/ show of one folder."""
+    tree = TreeView(await face.services.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
+    entries = tree.folder.entries
+    context = {"tree": tree, "skip": skip, "titles": Counter(one.title for one in entries)}
+    if tree.folder.path == TOP:
+        context["recent"] = (await _changes(face, wanted, _RECENT)).items
+    if entries and entries[0].is_front:
+        front = await face.services.items.show(tree.id_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS)
+        context |= {"front": front, "text": await rendered(face, front), "may_edit": may_edit(front)}
+    return context
+
+
+def _wanted(query: Mapping[str, str], near: Near) -> TreeRequest:
+    circle = query.get("circle") or None
+    author = None if circle else query.get("author") or (near.me.id if near.me else None)
+    return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.rows)
+
+
+async def _changes(face: Face, wanted: TreeRequest, limit: int, cursor: str | None = None) -> ItemList:
+    return await face.services.items.listed(
+        # `mine` leaves out the entries of feeds, and gives way to `author`.
+        ListFilter(
+            author=wanted.author,
+            mine=wanted.author is not None,
+            audience=wanted.circle,
+            limit=limit,
+            cursor=cursor,
+            attachments=False,
+        )
+    )
+
+
+async def _mine(request: web.Request) -> web.StreamResponse:
+    return go_to(f"/people/{_wanted({}, await request.app[FACE].speakers()).author}")
+
+
+async def _folder(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    near, skip = await face.speakers(), request.query.get("skip", "")[:_MOST_DIGITS]
+    wanted = _wanted(request.query, near)
+    context = await folder_context(face, wanted, near, skip=int(skip) if skip.isdecimal() else 0)
+    folder = context["tree"].folder
+    if folder.path != TOP and not (folder.entries or folder.folders):
+        raise no_folder(folder.path)
+    return face.page(request, "collection/folder.html", near=near, **context)
+
+
+async def _recent(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    near = await face.speakers()
+    wanted = _wanted(request.query, near)
+    tree = TreeView(await face.services.collections.branch(wanted), near)
+    found = await _changes(face, wanted, _CHANGES, request.query.get("after") or None)
+    return face.page(request, "collection/recent.html", near=near, tree=tree, found=found)
+
+
+async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
+    face = request.app[FACE]
+    near, collections, item = await face.speakers(), face.services.collections, None
+    wanted = _wanted(request.query, near)
+    if ref := request.query.get("item"):
+        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    tree = (item and await tree_around(face, item, near)) or TreeView(await collections.branch(wanted), near)
+    folders = (await collections.tree(TreeRequest(tree.circle, limit=1))).folders
+    return face.page(request, "collection/move.html", item=item, tree=tree, folders=folders, **refused)
+
+
+async def _move(request: web.Request) -> web.StreamResponse:
+    face, item = request.app[FACE], request.query.get("item")
+    to, near = field(await face.form(request), "folder"), await face.speakers()
+    wanted, collections = _wanted(request.query, near), face.services.collections
+    move = MoveRequest(to, item, request.query.get("path"), wanted.circle)
+    try:
+        async with aclosing(collections.move(move)) as steps:
+            [done] = [step async for step in steps if isinstance(step, MoveSummary)]
+    except DomainError as error:
+        return await _move_form(request, status=422, refusal=error, typed=to)
+    warnings = [f"“{one.title}” stays where it was: {one.reason}" for one in done.left[:_NAMED]]
+    if done.left[_NAMED:]:
+        warnings.append(f"{len(done.left) - _NAMED} more stay there too")
+    if item:
+        return face.saved(request, f"/items/{item}", warnings)
+    tree = TreeView(await collections.branch(wanted), near)
+    return face.saved(request, tree.address(done.to if done.moved else tree.folder.path), warnings)

@@ -1,0 +1,51 @@
+"""The open branch of a collection, with the names and addresses that its templates need."""
+
+from __future__ import annotations
+
+from urllib.parse import quote, urlencode
+
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.paths import TOP
+from pknd.faces.web.face import Face, Near
+from pknd.library.items.collections import Branch
+from pknd.storage.store.records.trees import Entry
+
+SIDEBAR_ROWS = 30
+"""Folders, and items, of one level beside a text. The folder's own page has all."""
+
+
+class TreeView:
+    rows = SIDEBAR_ROWS
+
+    def __init__(self, branch: Branch, near: Near) -> None:
+        self.levels, self.circle, self._near = branch.levels, branch.circle, near
+        self.folder = branch.levels[-1]
+        self.is_writable = True
+        if branch.circle is not None:
+            self.name, self.query = branch.circle, urlencode({"circle": branch.circle})
+            self._top = "/circle?" + urlencode({"name": branch.circle})
+        else:
+            by = near.by_id(branch.author or "", "somebody", claimed=False)
+            self.name, self.query = "My notes" if by.own else by.name, urlencode({"author": by.id})
+            self._top, self.is_writable = f"/people/{by.id}", by.own
+
+    def address(self, path: str = TOP) -> str:
+        # Paths stand in the query, where no browser shortens them.
+        return self._top if path == TOP else f"/folder?{self.query}&path={quote(path)}"
+
+    def write_address(self, title: str = "") -> str:
+        values = {"to": self.circle, "folder": self.folder.path[1:], "title": title}
+        return "/write?" + urlencode({name: value for name, value in values.items() if value})
+
+    @staticmethod
+    def id_of(entry: Entry) -> str:
+        return cid_text(entry.item)
+
+    def owner_of(self, entry: Entry) -> str:
+        return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name
+
+
+async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:
+    branch = await face.services.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
+    return None if branch is None else TreeView(branch, near)
