@@ -61,6 +61,10 @@ def _about(hit: Hit) -> list[str]:
         parts.append("phrase not confirmed")
     if hit.kind != "note":
         parts.append(harmless(hit.kind))
+    if hit.attached_to is not None:
+        parts.append(f"attached to {title_of(hit.attached_to.title)}")
+    elif hit.folder != "/":
+        parts.append(harmless(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
         parts.append(f"{size(hit.size)}, not on this machine")
     parts.extend(f"#{harmless(tag)}" for tag in hit.tags)

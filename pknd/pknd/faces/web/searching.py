@@ -127,6 +127,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
                 limit=_LISTED,
                 cursor=request.query.get("after") or None,
                 unanswered=wanted.unanswered,
+                attachments=wanted.kind is Kind.FILE,
             )
         )
     found = result.hits if result is not None else () if listed is None else listed.items
