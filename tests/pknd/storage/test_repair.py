@@ -221,7 +221,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "author_total",
         "copied_text",  # the members are asked again
         "item_name",
-        *("record", "replaced", "link", "handle", "place", "tag", "device", "payload", "period_sum"),
+        *("record", "replaced", "link", "handle", "moved", "place", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),

@@ -34,6 +34,7 @@ from pknd.library.authoring.link_titles import Origin, Titles, name_in_link, nam
 from pknd.library.authoring.names import Names
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
+from pknd.storage.store.records.moves import later_items, present_id
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
@@ -137,7 +138,8 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
         and (key in table or TRUNCATED not in table)
     ]
     found = _for_any_reader(db, record, list(wanted)) if doubted else {}
-    return any(found.get(href) != wanted[href] for href in doubted)
+    # A moved note links to the copy of an attachment that its readers have.
+    return any(found.get(href) not in (wanted[href], *later_items(db, Cid(wanted[href]))) for href in doubted)
 
 
 def next_targets(
@@ -209,7 +211,7 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
     found: dict[str, Cid | None] = {}
     for href in hrefs:
         if (item := named_item(href)) is not None:
-            found[href] = item
+            found[href] = present_id(db, item)
         elif (target := table.get(link_key(href))) is not None:
             found[href] = target_item(db, record, target)
     if unstated := [href for href in hrefs if href not in found]:

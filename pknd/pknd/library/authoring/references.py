@@ -18,6 +18,7 @@ from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
+from pknd.storage.store.records.moves import moved_to, moved_within, notice_of
 from pknd.storage.store.records.remarks import current_remark
 
 _BEGINNING = "bafyrei"
@@ -52,14 +53,16 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
     )
 
 
-def find_record(db: sqlite3.Connection, typed: str) -> Held:
+def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
     """Find what a reference names: an item, as `find_item` does, or a remark in its current version.
+
+    `follow`: the id of an item that has moved means the new item.
 
     Raises:
         DomainError: not a reference, ambiguous, retracted, or nothing of that name is here.
     """
     try:
-        return _by_id(db, without_address(typed))
+        return _by_id(db, without_address(typed), follow=follow)
     except DomainError as error:
         if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
             raise
@@ -119,11 +122,13 @@ def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
     return Candidate(cid_text(record.item_id).removeprefix(_BEGINNING)[:_LISTED_CHARS], label)
 
 
-def _by_id(db: sqlite3.Connection, typed: str) -> Held:
+def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     reference, version = split_version(typed)
     number = None if version is None else _number_of(version, typed, reference)
     low, high = _range(reference)
     found = with_prefix(db, low, high, most=_MOST_CANDIDATES + 1)
+    if number is None and follow and (moved := _moved(db, found, low, high)) is not None:
+        return moved
     retracted = db.execute(
         "SELECT item FROM retracted WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall()
@@ -223,6 +228,11 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
     )
 
 
+def _moved(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
+    new = moved_within(db, low, high) if not found else moved_to(db, found[0]) if len(found) == 1 else None
+    return None if new is None else current_version(db, new)
+
+
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
     """Find the current version of the one item in a range of ids whose first version is not held, or that
     had a version there which was dropped."""
@@ -253,6 +263,8 @@ def _newest(db: sqlite3.Connection, held: Held) -> Held:
     if not held.record.is_item or held.head or held.record.item is not None:
         return held
     heads = [version for version in versions(db, held.record.item_id) if version.head]
+    if (notice := notice_of(db, held.record.item_id)) is not None:
+        return get(db, notice.id) or held
     return heads[0] if heads else held
 
 

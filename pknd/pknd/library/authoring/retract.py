@@ -241,7 +241,7 @@ class Retracting:
                 NextStep(Step.RETRACT_ITEM, {"item": whole}),
             )
         check_certain(db, ref)
-        held = find_record(db, ref)
+        held = find_record(db, ref, follow=False)
         if held.record.kind not in ABOUT_KINDS:
             return _own_version(db, held, self._env.keys.author)
         if held.record.author != self._env.keys.author:

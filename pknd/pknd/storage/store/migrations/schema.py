@@ -32,9 +32,10 @@ from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.migrations.m28_places import places
 from pknd.storage.store.migrations.m29_item_names import item_names
 from pknd.storage.store.migrations.m30_words import words
+from pknd.storage.store.migrations.m31_moves import moves
 from pknd.storage.store.rows import parts, select_in
 
-SCHEMA_VERSION = 28
+SCHEMA_VERSION = 29
 """Raised with each migration, so that an older pkn refuses a newer home."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -322,3 +323,4 @@ MIGRATIONS(name="0027_teams")(teams)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)
 MIGRATIONS(name="0030_words")(words)
+MIGRATIONS(name="0031_moves")(moves)

@@ -22,6 +22,7 @@ from pknd.storage.store.records.former_members import former_members, is_withhel
 from pknd.storage.store.records.ingest import add_payload, ingest, scope_of
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
+from pknd.storage.store.records.moves import index_moves
 from pknd.storage.store.records.places import place_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
 from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
@@ -170,6 +171,7 @@ class _Run:
         insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
         self._add_to_sums(placed)
         note_arrivals(db, [one.cited for one in placed])
+        index_moves(db, [(one.cited, one.item) for one in placed])
         index_links(db, [(one.cited, one.item) for one in placed])
         index_names(db, [(one.cited, one.item) for one in placed])
         place_new_items(db, [(one.cited, one.arrival.cited, one.item) for one in placed])

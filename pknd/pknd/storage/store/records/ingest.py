@@ -38,6 +38,7 @@ from pknd.storage.store.records.former_members import DELETING_KINDS, is_withhel
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
+from pknd.storage.store.records.moves import index_moves
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import place_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
@@ -254,6 +255,7 @@ def _add_item(
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
     else:
         refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
+    index_moves(db, [(rowid, item)])
     if item.tags:
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",

@@ -6,6 +6,7 @@ import sqlite3
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.inheritance import inherited
+from pkn_protocol.records.limits import EARLIER_ITEMS
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.owners import owner_of
@@ -28,3 +29,9 @@ def lasting_fields(db: sqlite3.Connection, item: Cid) -> Lasting:
         inherited(records, heads, lambda body: body.was, by=owner) or (),
         inherited(records, heads, lambda body: body.editors, by=owner),
     )
+
+
+def lineage(db: sqlite3.Connection, item: Cid) -> tuple[Cid, ...]:
+    """Make the `was` of the item that takes this one's place. Of too many, the first and the latest stay."""
+    ids = tuple(dict.fromkeys((item, *lasting_fields(db, item).was)))
+    return ids if len(ids) <= EARLIER_ITEMS else (*ids[: EARLIER_ITEMS - 1], ids[-1])

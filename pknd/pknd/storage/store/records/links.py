@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
+from pknd.storage.store.records.moves import moved_within, present_id
 from pknd.storage.store.rows import insert_rows
 
 _NAMES = (
@@ -38,7 +39,7 @@ def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
     if not isinstance(item := record.body, Item):
         return ()
     found = (target_item(db, record, target) for target in _further(item))
-    return tuple(dict.fromkeys((*item.links, *filter(None, found))))
+    return tuple(dict.fromkeys((*(present_id(db, cid) for cid in item.links), *filter(None, found))))
 
 
 def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
@@ -50,7 +51,7 @@ def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | 
     low, high = short_id_range(ShortId(target))
     for cid in record.body.links if isinstance(record.body, Item) else ():
         if low <= cid <= high:
-            return cid
+            return present_id(db, cid)
     first = "SELECT item FROM record WHERE item BETWEEN ? AND ? AND +id = +item AND +shown"
     row = db.execute(first, (low, high)).fetchone()
     if row is None:
@@ -63,7 +64,7 @@ def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | 
             " LIMIT 1",
             (target, low, high, record.item_id, record.kind, record.author),
         ).fetchone()
-    return None if row is None else Cid(row[0])
+    return moved_within(db, low, high) if row is None else present_id(db, row[0])
 
 
 def _further(item: Item) -> list[bytes]:

@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.links import LINKING
+from pknd.storage.store.records.moves import earlier_items
 from pknd.storage.store.rows import select_found
 
 MOST_OF_SHORT = 4
@@ -279,6 +280,13 @@ def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
 
 def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """List shown items that link to an item, near authors first so that spam cannot hide them."""
+    found = _linking(db, item, most)
+    for old in earlier_items(db, item):
+        found += _linking(db, old, most) + _linking(db, short_id(old), most)
+    return list({one.rowid: one for one in found}.values())[:most]
+
+
+def _linking(db: sqlite3.Connection, item: bytes, most: int) -> list[Held]:
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
         f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",

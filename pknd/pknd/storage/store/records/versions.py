@@ -5,7 +5,7 @@ Both depend on the held records and the near authors, not on the order of arriva
 - An understood version is shown if the item's owner wrote it. Near authors count too once the owner has made
   it a page. While the owner is unknown, all authors count.
 - A shown version is a head unless a shown version replaces it. That one must be by the same author, or by a
-  near author who is the owner or continues a page.
+  near author who is the owner or continues a page. The owner's notice of a move is no head.
 
 Within a named circle all writers count as near. Only heads are indexed for search.
 """
@@ -22,6 +22,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, get_row
+from pknd.storage.store.records.moves import MAY_BE_NOTICE, hand_over_files, is_notice
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import refresh_place
 from pknd.storage.store.sources.web_pages import reindex_pages
@@ -65,6 +66,7 @@ def refresh_item(
     owner = owner_of(db, item)
     shown = {v.rowid: v for v in _shown(versions, owner, trusted)}
     heads = shown.keys() - _replaced(db, shown, owner, trusted)
+    heads -= {row for row in heads if shown[row].author == owner and _is_notice(db, row)}
     for version in versions:
         is_head, is_shown = version.rowid in heads, version.rowid in shown
         if (is_head, is_shown) != (bool(version.head), bool(version.shown)):
@@ -74,6 +76,8 @@ def refresh_item(
         if is_head != bool(version.head):
             _index(db, version, is_head, texts.get(version.rowid))
     refresh_place(db, item)
+    if not heads:
+        hand_over_files(db, item)
 
 
 def head_times(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, int]]:
@@ -105,6 +109,11 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
     for item in sorted(pages):
         refresh_item(db, Cid(item))
     return len(pages)
+
+
+def _is_notice(db: sqlite3.Connection, row: int) -> bool:
+    found = db.execute(f"SELECT 1 FROM record WHERE rowid = ? AND {MAY_BE_NOTICE}", (row,)).fetchone()  # noqa: S608
+    return found is not None and (held := get_row(db, row)) is not None and is_notice(held.record)
 
 
 def _near_of(

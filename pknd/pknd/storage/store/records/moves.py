@@ -1,0 +1,122 @@
+"""Index of items that take the place of earlier ones (SPEC, Records, Moved items)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pknd.storage.store.rows import insert_rows
+
+MOVED = "moved"
+"""Field of an item's last version, the notice that it has moved."""
+MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
+"""SQL that finds the encoded field, so that few records have to be decoded."""
+_CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
+_ME = "(SELECT value FROM setting WHERE key = 'owner')"
+
+
+def is_notice(record: Record) -> bool:
+    return record.is_item and record.item is not None and record.extra.get(MOVED) is True
+
+
+def index_moves(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
+    """Note the earlier items that some versions name, each with its row."""
+    if rows := [(old, row) for row, item in items for old in item.was]:
+        insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, then="ON CONFLICT DO NOTHING")
+        for old, _ in rows:
+            hand_over_files(db, old)
+
+
+def moved_to(db: sqlite3.Connection, old: Cid) -> Cid | None:
+    """Find the item that an id means now. An item with a current version stays where it is."""
+    found = later_items(db, old)
+    return found[0] if found and not has_head(db, old) else None
+
+
+def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
+    return moved_to(db, item) or item
+
+
+def moved_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
+    """Find where the one item in a range of ids has moved. A retracted version stands for its item."""
+    rows = db.execute(
+        "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
+        " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
+        (low, high),
+    )
+    found = {new for (old,) in rows.fetchall() if (new := moved_to(db, old))}
+    return found.pop() if len(found) == 1 else None
+
+
+def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
+    """List the current items in which the owner of an item names it, newest first."""
+    claims = db.execute(
+        f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
+        " GROUP BY item, author ORDER BY min(time) DESC, item",
+        (old,),
+    ).fetchall()
+    owner = _owner(db, old) if claims else None
+    return [item for item, author in claims if author == owner and has_head(db, item)]
+
+
+def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+    """List the ids that lead to an item."""
+    rows = db.execute(
+        "SELECT DISTINCT old FROM record CROSS JOIN moved ON moved.record = record.rowid WHERE item = ?",
+        (item,),
+    )
+    return [old for (old,) in rows.fetchall() if moved_to(db, old) == item]
+
+
+def has_head(db: sqlite3.Connection, item: Cid) -> bool:
+    return db.execute("SELECT 1 FROM record WHERE item = ? AND +head LIMIT 1", (item,)).fetchone() is not None
+
+
+def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
+    """Find the notice of an item that has moved."""
+    if has_head(db, item):
+        return None
+    query = f"SELECT block FROM record WHERE item = ? AND +shown AND {MAY_BE_NOTICE} ORDER BY time DESC"  # noqa: S608
+    return next(
+        filter(is_notice, (decode_record(row[0]) for row in db.execute(query, (item,)).fetchall())), None
+    )
+
+
+def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
+    """Let the files of a moved item update the new one, whichever of the user's machines moved it."""
+    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := moved_to(db, old)):
+        db.execute(
+            "UPDATE source SET item = ?1, record = (SELECT id FROM record CROSS JOIN moved"
+            " ON moved.record = record.rowid WHERE item = ?1 AND shown ORDER BY id <> item, time LIMIT 1)"
+            " WHERE item = ?2",
+            (new, old),
+        )
+
+
+def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
+    """Find the one author whose `was` counts for an item."""
+    proven = db.execute(
+        "SELECT author FROM record WHERE id = ?1"  # noqa: S608
+        " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"
+        f" UNION ALL SELECT author FROM {_CLAIMS} AND old = ?1 AND author = {_ME}",
+        (item,),
+    ).fetchone()
+    if proven is not None:
+        return bytes(proven[0])
+    if (notice := notice_of(db, item)) is not None:
+        return notice.author
+    # New readers never had the item, and anybody can name an id. So the claim must be the only one,
+    # and must not put anything into a text that its author did not write on.
+    claims = db.execute(
+        f"SELECT DISTINCT author FROM {_CLAIMS} AND old = ?1"  # noqa: S608
+        " AND (author IN (SELECT author FROM near) OR instr(audience, '/')) AND NOT EXISTS"
+        " (SELECT 1 FROM link CROSS JOIN record AS text ON text.rowid = link.record"
+        "  WHERE target IN (?1, substr(?1, 5, 8)) AND text.head AND NOT EXISTS (SELECT 1 FROM record AS own"
+        "   WHERE own.item = text.item AND +own.author = record.author AND own.shown"
+        "   AND +own.kind IN (text.kind, 'page')))",
+        (item,),
+    ).fetchall()
+    return claims[0][0] if len(claims) == 1 else None
