@@ -23,6 +23,7 @@ WORDS: Mapping[Step, str] = {
     Step.RESTORE_VERSION: "`pkn edit {item}@N` makes version N the current one",
     Step.MERGE_VERSIONS: "`pkn merge {item}` makes one version of them",
     Step.DROP_VERSIONS: "`pkn history {item} --drop-old` deletes them for its readers",
+    Step.SUGGEST_CHANGE: "`pkn edit {item} --suggest` sends its author your change",
     Step.CUT_ITEM: "`pkn cut {item}` makes a text of your own from it",
     Step.SHOW_ITEM: "`pkn show {item}` shows the item with its comments",
     Step.COMMENT: "`pkn comment {item}` comments on it",

@@ -90,6 +90,8 @@ class LibraryWing:
             clock_warning=network.clocks.warning,
         )
         self.pages = Pages(env, config, people, publisher, items)
+        network.records_came.add(lambda taken: self.pages.accepting.arrived(taken.cited))
+        social.changed.add(self.pages.accepting.look_for_work)
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
         # It is news that somebody joined by an invitation, or joined or left a circle.
@@ -98,6 +100,7 @@ class LibraryWing:
         storage.config_changed.add(self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
+            "edits": self.pages.accepting.run,
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "news": gatherer.run,
         }

@@ -10,6 +10,23 @@ from pkn_protocol.control.routes import NOTHING, Route
 
 
 @dataclass(frozen=True, slots=True)
+class SuggestedChange:
+    """`state` is `open`, `accepted` or `declined`; `decision` is the reply that says so.
+
+    `diff` is a unified diff, `title` a new one. `is_edit`: an open page takes it unasked if it fits.
+    """
+
+    state: str
+    diff: str
+    message: str = ""
+    title: str | None = None
+    tags_added: tuple[str, ...] = ()
+    tags_removed: tuple[str, ...] = ()
+    is_edit: bool = False
+    decision: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Comment:
     """A comment as its author last wrote it.
 
@@ -30,6 +47,8 @@ class Comment:
     voucher: str | None = None
     edited: int | None = None
     in_circle: bool = False
+    suggestion: SuggestedChange | None = None
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)
+DECLINE = Route("POST /v1/comments/{comment}/decline", NOTHING, Comment, "Decline a suggestion")

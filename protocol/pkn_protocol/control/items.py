@@ -15,6 +15,7 @@ MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
 MOST_WAIT_MS = 600_000
 """Single ratings in a reply; `mean` and `count` are of all."""
+DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION, NOT_AT_ALL = "direct", "through-author", "suggest", "none"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +69,9 @@ class EditRequest:
     """As `base`, from the item's `shown`. Changes since then are merged in, unless they conflict."""
     folder: str | None = None
     """Its folder in the tree of its circle or author, such as "policies/travel"."""
+    suggest: bool = False
+    """The author gets the change as a comment, with `message`. So does an edit `through-author`."""
+    message: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -294,6 +298,12 @@ class ItemDetail:
     """Wiki links of the text whose pages do not exist."""
     link: str = ""
     """The address that opens the item on each reader's machine."""
+    editing: str | None = None
+    """The way to change it: `direct`, `through-author`, `suggest`, or `none` outside its circle."""
+    decides: bool = False
+    """The user owns it, and decides on suggestions."""
+    friends_edit: bool = False
+    """It is a page for `trusted` that takes its readers' edits."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,10 @@ from pkn_protocol.control.routes import NOTHING, Route
 @dataclass(frozen=True, slots=True)
 class MergeRequest:
     """`others` are references to versions of the item, to cuttings of it, or to the item that it is a cutting
-    of; without them all current versions are merged. `text` is the result of a merge by hand."""
+    of; without them all current versions are merged. `text` is the result of a merge by hand.
+
+    A suggestion, in place of the item or among `others`, is accepted.
+    """
 
     others: tuple[str, ...] = ()
     text: str | None = None

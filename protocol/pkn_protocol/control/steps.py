@@ -21,6 +21,7 @@ class Step(StrEnum):
     RESTORE_VERSION = "restore-version"  # make an earlier version of `item` the current one
     MERGE_VERSIONS = "merge-versions"  # make one of the current versions of `item`
     DROP_VERSIONS = "drop-versions"  # delete the own old versions of `item`
+    SUGGEST_CHANGE = "suggest-change"  # send the author of `item` a change
     CUT_ITEM = "cut-item"  # publish a part of `item` as one's own
     SHOW_ITEM = "show-item"  # see `item` with all remarks on it
     COMMENT = "comment"  # comment on `item`

@@ -16,8 +16,13 @@ def unified_diff(before: str, after: str, names: tuple[str, str]) -> str:
     Raises:
         TooDifferent: comparing them would take too long.
     """
-    lines = list(_lines(lines_of(before.removesuffix("\n")), lines_of(after.removesuffix("\n"))))
+    lines = list(_lines(_whole_lines(before), _whole_lines(after)))
     return "\n".join([f"--- {names[0]}", f"+++ {names[1]}", *lines, ""]) if lines else ""
+
+
+def _whole_lines(text: str) -> list[str]:
+    lines = lines_of(text)
+    return lines[:-1] if text.endswith("\n") else lines
 
 
 def _lines(a: list[str], b: list[str]) -> Iterator[str]:

@@ -96,13 +96,17 @@ def _parts(base: str | None, one: str, other: str) -> Iterator[Sequence[str] | C
     if a == b:
         yield a
         return
-    for chunk in diff3([] if base is None else lines_of(base), a, b):
+    was = [] if base is None else lines_of(base)
+    # The last newline is merged by itself: people who add a last line often leave it out.
+    was_end, a_end, b_end = ([lines.pop()] if lines[-1:] == [""] else [] for lines in (was, a, b))
+    for chunk in diff3(was, a, b):
         if not isinstance(chunk, Conflict):
             yield chunk
         elif base is not None and (joined := _by_sentences(chunk) or merge_neighbours(chunk)) is not None:
             yield joined
         else:
             yield from narrowed(chunk)
+    yield b_end if a_end == was_end else a_end
 
 
 def _by_sentences(conflict: Conflict) -> list[str] | None:

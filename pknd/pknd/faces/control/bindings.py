@@ -112,6 +112,7 @@ def _items(router: Router, to: Services) -> None:
     bind(items.RETRACT, lambda ref, asked: to.items.retract(ref, archive=asked.archive))
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
+    bind(comments.DECLINE, to.pages.decline)
     bind(pages.CUT, to.pages.cut)
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.pages.drop_old)

@@ -25,6 +25,7 @@ WAYS: Mapping[Step, Way] = {
     Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
     Step.RETRACT_ITEM: Way("Open it, to delete it", "/items/{item}"),
     Step.RESTORE_VERSION: Way("See its versions", "/items/{item}#versions"),
+    Step.SUGGEST_CHANGE: Way("Suggest a change", "/items/{item}/suggest"),
     Step.CUT_ITEM: Way("Make a copy", "/items/{item}/cut"),
     Step.SHOW_ITEM: Way("Open it", "/items/{item}"),
     Step.COMMENT: Way("Comment on it", "/items/{item}#answer"),

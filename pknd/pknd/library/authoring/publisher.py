@@ -26,10 +26,11 @@ from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.media.reader import MediaReader
 from pknd.library.authoring.analysis import Analysed, analyse_items
 from pknd.library.authoring.drafts import item_body, wording_of
+from pknd.library.authoring.editors import becomes_page
 from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.link_tables import (
     Targets,
@@ -384,6 +385,9 @@ class Publisher:
     def _with_lasting(self, body: Item, draft: Draft) -> Item:
         item = draft.item
         old = Lasting() if item is None else self._env.store.read_now(lambda db: lasting_fields(db, item))
+        is_for_friends = (draft.captured.kind, draft.audience) == (ItemKind.PAGE, TRUSTED)
+        if is_for_friends and self._env.store.read_now(lambda db: becomes_page(db, item)):
+            old = replace(old, editors=self._env.keys.device.hex())
         return replace(
             body, path=draft.path or old.path, was=draft.was or old.was, editors=draft.editors or old.editors
         )

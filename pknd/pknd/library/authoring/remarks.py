@@ -100,6 +100,10 @@ class Remarks:
                 "only the text of a comment can be changed",
                 "give the new text and nothing else",
             )
+        if body.patch is not None:
+            raise DomainError(
+                ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
+            )
         text = _checked_text(request.text, "comment")
         item = await self._env.store.read(lambda db: find_item(db, cid_text(record.item_id)))
         if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):

@@ -16,6 +16,7 @@ from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.places import EXPORTS, ZIPPED_FOLDERS, canonical
+from pknd.library.authoring.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.source_files import (
@@ -87,11 +88,15 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
     return next((one for one in paths_of(db, {item})[item] if os.path.lexists(one)), None)
 
 
-def note_on_edit(db: sqlite3.Connection, item: Cid, given: str | None) -> tuple[str, ...]:
+def note_on_edit(
+    db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
+) -> tuple[str, ...]:
     """Tell the user that the file of an edited item may replace the edit; `given` is the file of the edit."""
     path = file_of(db, item)
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
+    if is_suggested or keeps_edits(db, item):
+        return (f"{shown(path)} stays as it is; its later changes are merged with this edit",)
     return (f"importing {shown(path)} again replaces this edit if the file has changed",)
 
 

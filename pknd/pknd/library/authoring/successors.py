@@ -57,7 +57,7 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         )
     elif held.head and not request.restore:
         heads = [held.record.id]
-    if request.kind not in (None, str(kind)) and not _is_own(db, held, me):
+    if request.kind not in (None, str(kind)) and not is_own(db, held, me):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
     return Continued(
         held, item, replaced_by(found, heads or [held.record.id]), ItemKind(request.kind or kind)
@@ -103,21 +103,24 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
     record = held.record
     if not isinstance(record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {record.kind} cannot be edited", "name an item")
-    is_open = record.audience is None or name_in(record.audience) is not None
-    kind = kind_after(db, held)
-    if _is_own(db, held, me) or (kind == ItemKind.PAGE and is_open):
+    if may_continue(db, held, me):
         return record.body
-    reason = (
-        "this page is not yours, and it is sealed: you cannot know who else reads it"
-        if kind == ItemKind.PAGE
-        else f"this {kind} is not yours; you can edit others' pages that are public or in your circles"
-    )
-    raise DomainError(
-        ErrorCode.NOT_YOURS, reason, NextStep(Step.CUT_ITEM, {"item": cid_text(record.item_id)})
-    )
+    raise refusal(kind_after(db, held), cid_text(record.item_id))
 
 
-def _is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
+def refusal(kind: str, item: str) -> DomainError:
+    """Word the error for an edit that is the author's to make."""
+    problem = f"this {kind} is not yours, and only its author can edit it"
+    return DomainError(ErrorCode.NOT_YOURS, problem, NextStep(Step.SUGGEST_CHANGE, {"item": item}))
+
+
+def may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
+    audience = held.record.audience
+    is_open = audience is None or name_in(audience) is not None
+    return is_own(db, held, me) or (is_open and kind_after(db, held) == ItemKind.PAGE)
+
+
+def is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     """Whether the user owns an item; where that is not known, wrote the version at hand."""
     return (owner_of(db, held.record.item_id) or held.record.author) == me
 

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.authoring.joined import Joined, heads_beside, join
-from pknd.library.authoring.references import find_item, split_version
+from pknd.library.authoring.references import current_version, find_item, split_version
 from pknd.library.authoring.saved_files import allowed_by, note_saved
 from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.hidden import content_of
@@ -30,6 +30,16 @@ async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s
         return None
     heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
     return await fetch_joined(store, contents, heads, timeout_s) if heads else None
+
+
+async def fetch_current(store: Store, contents: ContentReader, item: Cid, timeout_s: float) -> Joined | None:
+    """Read an item's text as its readers see it; None if it has none, or that cannot be had."""
+    head = await store.read(lambda db: current_version(db, item))
+    if head is None:
+        return None
+    heads = await store.read(lambda db: heads_beside(db, head))
+    joined = await fetch_joined(store, contents, heads, timeout_s)
+    return joined or await fetch_joined(store, contents, [head], timeout_s)
 
 
 async def fetch_joined(

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
+from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
@@ -18,28 +17,31 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import MergedVersions, merge_versions
 from pkn_protocol.text.cuttings import has_lines, with_left_out
 from pkn_protocol.text.differences import unified_diff
-from pkn_protocol.text.matching import TooDifferent
-from pkn_protocol.text.merge import marks_left
 from pknd.base.errors import DomainError
 from pknd.library.authoring.cut import capture_cutting, cutting_draft
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.hidden import with_earlier_comments
 from pknd.library.authoring.merge import Merging, merged_draft, plan_merge
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import find_item, find_version, version_before, version_numbers
+from pknd.library.authoring.references import (
+    find_item,
+    find_record,
+    find_version,
+    version_before,
+    version_numbers,
+)
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.stated_circles import with_circle
+from pknd.library.items.accepting import Accepting
 from pknd.library.items.history import version_of
 from pknd.library.items.old_versions import OldVersions
 from pknd.library.items.service import Items
-from pknd.library.items.texts import MissingText, VersionTexts, known_text
+from pknd.library.items.texts import MissingText, VersionTexts, check_marks, compared, known_text
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, versions
-
-T = TypeVar("T")
 
 
 class Pages:
@@ -59,6 +61,10 @@ class Pages:
         self._people = people
         self._config = config
         self.old_versions = OldVersions(env, publisher, items)
+        self.accepting = Accepting(env, publisher, items)
+
+    async def decline(self, ref: str) -> Comment:
+        return await self.accepting.decline(ref)
 
     async def drop_old(self, ref: str) -> Dropped:
         return await self.old_versions.drop(ref)
@@ -66,6 +72,13 @@ class Pages:
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item; while there are conflicts nothing is written."""
         me, store = self._env.keys.author, self._env.store
+        named = await store.read(
+            lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
+        )
+        comments = [one for one, record in named.items() if record.kind == "comment"]
+        if len({named[one].id for one in comments}) == 1 and named[comments[0]].item_id == named[ref].item_id:
+            rest = replace(request, others=tuple(one for one in request.others if one not in comments))
+            return await self.accepting.accept(comments[0], rest, timeout_s=timeout_s)
         merging = await store.read(lambda db: plan_merge(db, ref, request.others, me))
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         for one in merging.versions:
@@ -86,7 +99,7 @@ class Pages:
             text = found.merged.text
         else:
             await asyncio.to_thread(check_secret, None, text, merging.audience)
-            _check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
+            check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
         shared = text
         written = await store.read(lambda db: with_earlier_comments(db, store.files, merging.own, shared, me))
         draft, notes = await store.read(
@@ -126,7 +139,7 @@ class Pages:
         one, other = await texts.need(old), await texts.need(new)
         shapes = [version_of(held, numbers[held.record.id], self._people.view) for held in (old, new)]
         names = tuple(f"version {shape.number}" for shape in shapes)
-        diff = await _bounded(partial(unified_diff, one, other, (names[0], names[1])))
+        diff = await compared(partial(unified_diff, one, other, (names[0], names[1])))
         tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
         return Changes(
             cid_text(old.record.item_id),
@@ -157,7 +170,7 @@ class Pages:
         )
         while True:
             try:
-                return await _bounded(work)
+                return await compared(work)
             except MissingText as missing:
                 await texts.look_for(missing.cid)
 
@@ -177,29 +190,4 @@ async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) 
         await texts.look_for(origin)
         whole, part = texts.known[origin], texts.known[cutting.record.id]
         if whole is not None and part is not None:
-            texts.known[cutting.record.id] = await _bounded(partial(with_left_out, whole, part))
-
-
-async def _bounded(work: Callable[[], T]) -> T:
-    """Compare texts in a thread.
-
-    Raises:
-        DomainError: it would take too long.
-    """
-    try:
-        return await asyncio.to_thread(work)
-    except TooDifferent:
-        raise DomainError(
-            ErrorCode.TOO_LARGE,
-            "the versions are too long and too different to be compared",
-            "get them as files, and compare those",
-        ) from None
-
-
-def _check_marks(text: str, sources: Sequence[str]) -> None:
-    if marks := marks_left(text, sources):
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"{marks} marks of conflicts are still in the text",
-            "keep one wording of each, and take out the lines that begin with <<<<<<<, ======= and >>>>>>>",
-        )
+            texts.known[cutting.record.id] = await compared(partial(with_left_out, whole, part))

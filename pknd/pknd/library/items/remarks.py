@@ -15,6 +15,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pknd.library.authoring.hidden import as_written
+from pknd.library.items.suggestions import with_suggestions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
@@ -76,7 +77,7 @@ def comments_of(
             in_circle=record.audience in view.circles,
         )
         shown.append(comment)
-    return tuple(sorted(shown, key=lambda one: (one.time, one.id)))
+    return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))
 
 
 def ratings_of(said: Remarks, view: PeopleView) -> Ratings:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.items import (
+    THROUGH_AUTHOR,
     EditRequest,
     FetchSummary,
     History,
@@ -25,6 +25,7 @@ from pkn_protocol.control.items import (
     TagCount,
     Tags,
 )
+from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
@@ -38,6 +39,7 @@ from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.edit import edited, links_after
+from pknd.library.authoring.editors import way_to_edit
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Draft, Publisher
@@ -59,11 +61,13 @@ from pknd.library.items.joined import joined_payload, read_joined, with_joined
 from pknd.library.items.linking import Linking
 from pknd.library.items.media import Media
 from pknd.library.items.remarks import comments_of
+from pknd.library.items.suggesting import suggest
+from pknd.library.items.suggestions import with_editors
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.people.references import find_person
 from pknd.social.trust.audiences import audience_label, find_audience
-from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -160,11 +164,15 @@ class Items:
             [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
         return Upload(cid_text(made.record.id), draft.captured.title, partial(publisher.write, [made]))
 
-    async def edit(self, ref: str, request: EditRequest) -> Published:
+    async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
+        """Write the next version, or send the change to the author. `is_suggested`: a reader wrote it."""
         me, store = self._env.keys.author, self._env.store
         named = await store.read(lambda db: find_record(db, ref))
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, request)
+        view = self._people.view
+        if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
+            return await suggest(self._env, self._publisher, self.contents, named, request)
         request = await store.read(lambda db: rebased(db, store.files, ref, request, me))
         going = await store.read(lambda db: continued(db, ref, request, me))
         held, item = going.held, going.item
@@ -185,10 +193,13 @@ class Items:
             written_at=None if request.path is None else Path(request.path),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
+            editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
         )
         [made] = await self._publisher.publish([draft])
-        note = await store.read(lambda db: note_on_edit(db, held.record.item_id, request.path))
+        note = await store.read(
+            lambda db: note_on_edit(db, held.record.item_id, request.path, is_suggested=is_suggested)
+        )
         note += await store.read(lambda db: notes_on_past(db, made.record))
         return await self.told(made.record, (*notes_on(captured), *note))
 
@@ -255,6 +266,7 @@ class Items:
             detail = with_hidden(
                 db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
             )
+            detail = with_editors(db, held, detail, view)
             path = file_of(db, held.record.item_id)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))

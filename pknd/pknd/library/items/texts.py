@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.merge import marks_left
 from pknd.base.errors import DomainError
 from pknd.library.items.content_reader import ContentReader
 from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, get
+
+T = TypeVar("T")
 
 
 class VersionTexts:
@@ -89,3 +95,28 @@ def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
         return known[cid]
 
     return text_of
+
+
+async def compared(work: Callable[[], T]) -> T:
+    """Compare texts in a thread.
+
+    Raises:
+        DomainError: it would take too long.
+    """
+    try:
+        return await asyncio.to_thread(work)
+    except TooDifferent:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            "the versions are too long and too different to be compared",
+            "get them as files, and compare those",
+        ) from None
+
+
+def check_marks(text: str, sources: Sequence[str]) -> None:
+    if marks := marks_left(text, sources):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{marks} marks of conflicts are still in the text",
+            "keep one wording of each, and take out the lines that begin with <<<<<<<, ======= and >>>>>>>",
+        )

@@ -1,0 +1,189 @@
+"""The owner's decisions on suggestions, and friends' edits of a page, which need none."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Sequence
+from functools import partial
+
+from pkn_protocol.control.comments import Comment as CommentShape
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.control.pages import Merged, MergeRequest
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.circles import circle_of_one
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
+from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts
+from pkn_protocol.text.patches import patched
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
+from pknd.library.authoring.editors import accepting_device
+from pknd.library.authoring.hidden import with_earlier_comments
+from pknd.library.authoring.joined import Joined
+from pknd.library.authoring.publisher import Publisher
+from pknd.library.authoring.references import current_version, find_record
+from pknd.library.authoring.successors import is_own
+from pknd.library.authoring.suggestions import OPEN, Suggested, suggestions_among
+from pknd.library.items.joined import fetch_current, fetch_joined
+from pknd.library.items.service import Items
+from pknd.library.items.texts import check_marks, compared
+from pknd.social.trust.circles import PUBLIC, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.remarks import remarks_on
+
+_FETCH_SECONDS = 10.0
+
+
+class Accepting:
+    """Decisions on suggestions. `run` takes friends' edits into the pages that name this device."""
+
+    def __init__(self, env: Environment, publisher: Publisher, items: Items) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._deciding = asyncio.Lock()
+        self._woken = Wakeup()
+        self._woken.set()
+        self._seen: dict[Cid, tuple[int, int]] = {}
+        """For each page, the count and the last row of its records when it was looked at."""
+
+    async def accept(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
+        """Publish a suggestion as the next version; while it conflicts with later edits nothing is written.
+
+        A text that was merged by hand comes with the versions that it was made from, in `others`.
+        """
+        store = self._env.store
+        async with self._deciding:
+            one, _ = await store.read(partial(self._undecided, ref=ref))
+            item = one.record.item_id
+            named = await store.read(lambda db: [find_record(db, other) for other in request.others])
+            if any(held.record.item_id != item or not held.record.is_item for held in named):
+                raise DomainError(ErrorCode.CONFLICT, "a suggestion is merged by itself", "name it alone")
+            contents = self._items.contents
+            now = await (
+                fetch_joined(store, contents, named, timeout_s)
+                if named
+                else fetch_current(store, contents, item, timeout_s)
+            )
+            if now is None:
+                raise DomainError(ErrorCode.UNREACHABLE, "the item has no text on this machine")
+            merged = (
+                cid_text(one.record.id),
+                *(cid_text(cid) + (FIRST_VERSION if cid == item else "") for cid in now.ids),
+            )
+            if (text := request.text) is None:
+                found = await self._applied(one, now, timeout_s)
+                if found.conflicts:
+                    return Merged(cid_text(item), merged, found.conflicts, found.text)
+                text = found.text
+            else:
+                check_marks(text, [now.text])
+            published = await self._publish(one, now, text, request.title)
+            await self._reply(one, now.versions[0], ACCEPTED, (parse_cid(published.id),))
+            return Merged(cid_text(item), merged, published=published)
+
+    async def decline(self, ref: str) -> CommentShape:
+        """Tell the readers that a suggestion is not taken. The owner can still accept it later."""
+        async with self._deciding:
+            one, head = await self._env.store.read(partial(self._undecided, ref=ref))
+            if one.state == OPEN:
+                await self._reply(one, head, DECLINED, ())
+        return await self._items.comment(ref)
+
+    def arrived(self, records: Sequence[Record]) -> None:
+        """Look for edits, unless only items of others have come."""
+        if any(not one.is_item or one.author == self._env.keys.author for one in records):
+            self.look_for_work()
+
+    def look_for_work(self) -> None:
+        self._woken.set()
+
+    async def run(self) -> None:
+        """Accept friends' edits that fit. The others wait for the owner, as suggestions."""
+        store = self._env.store
+        while True:
+            await self._woken.wait()
+            await store.pause.wait()
+            seen, due = await store.read(self._due)
+            for cid in due:
+                try:
+                    await self.accept(cid_text(cid), MergeRequest(), timeout_s=_FETCH_SECONDS)
+                except DomainError as error:
+                    log.event("edit.not_accepted", LogLevel.WARNING, comment=cid_text(cid), error=error.code)
+            self._seen = seen
+
+    def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Cid]]:
+        keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)
+        rows = db.execute(
+            "SELECT item, count(*), max(rowid) FROM record WHERE item IN ("
+            " SELECT item FROM record WHERE kind = 'comment' AND audience = ?"
+            " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
+            ") GROUP BY item HAVING max(kind = 'page')",
+            (circle_of_one(keys.author),),
+        )
+        seen = {Cid(item): (count, last) for item, count, last in rows}
+        due = [
+            one.record.id
+            for item in seen
+            if seen[item] != self._seen.get(item)
+            and (head := current_version(db, item)) is not None
+            and accepting_device(db, head) == keys.device.hex()
+            for one in suggestions_among(db, remarks_on(db, item, now=self._env.now()).comments)
+            if one.patch.is_edit and one.state == OPEN and one.record.author in friends
+        ]
+        return seen, due
+
+    def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
+        """Find a suggestion that the user can accept, and the current version of its item."""
+        held = find_record(db, ref)
+        found, head = suggestions_among(db, [held]), current_version(db, held.record.item_id)
+        if not found or head is None:
+            step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
+            raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
+        if not is_own(db, head, self._env.keys.author):
+            raise DomainError(ErrorCode.NOT_YOURS, "only the author of the text decides on a suggestion")
+        if found[0].state == ACCEPTED:
+            raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
+        return found[0], head
+
+    async def _applied(self, one: Suggested, now: Joined, timeout_s: float) -> MergedText:
+        """Merge a suggestion with the edits since its base. Without that base, its context has to fit."""
+        store = self._env.store
+        found = await store.read(partial(versions, item=one.record.item_id))
+        bases = [held for held in found if held.record.id in one.base]
+        then = now
+        if len(bases) == len(one.base):
+            then = await fetch_joined(store, self._items.contents, bases, timeout_s) or now
+        wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
+        if wanted is None:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                "the suggestion changes lines that the text no longer has",
+                "edit the text yourself, and decline the suggestion",
+            )
+        return await compared(partial(merge_texts, then.text, now.text, wanted, ("now", "suggested")))
+
+    async def _publish(self, one: Suggested, now: Joined, text: str, title: str | None) -> Published:
+        store, me, patch = self._env.store, self._env.keys.author, one.patch
+        title = title or patch.title or now.title
+        tags = merge_tags(patch.tags_removed, [now.tags, patch.tags_added])
+        if (text, title, tags) == (now.text, now.title, now.tags):
+            return await self._items.told(now.versions[0].record, (), unchanged=True)
+        whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
+        change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
+        return await self._items.edit(cid_text(one.record.item_id), change, is_suggested=True)
+
+    async def _reply(self, one: Suggested, head: Held, mark: str, version: tuple[Cid, ...]) -> None:
+        await self._publisher.write_record(
+            "comment",
+            Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark),
+            audience=head.record.audience or PUBLIC,
+            item=head.record.item_id,
+        )

@@ -1,0 +1,160 @@
+"""A change that goes to an item's owner as a comment."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from os.path import commonprefix
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.suggestions import HEADING, Patch, pack_patch
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.patches import diff_of, hunks_of
+from pknd.base.errors import DomainError
+from pknd.formats.capture.comments import without_comments
+from pknd.formats.capture.excerpts import clipped
+from pknd.library.authoring.edit import edited
+from pknd.library.authoring.joined import Joined
+from pknd.library.authoring.publisher import Publisher
+from pknd.library.authoring.remarks import audience_of_remark
+from pknd.library.authoring.secret_check import check_secret
+from pknd.library.authoring.successors import named_versions
+from pknd.library.items.content_reader import ContentReader
+from pknd.library.items.joined import fetch_current, fetch_joined
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.owners import owner_of
+
+_FETCH_SECONDS = 30.0
+_MESSAGE_BYTES = 1000
+_WORDING_BYTES = 2000
+_AROUND_CHARS = 40
+"""Of unchanged text beside a change in words."""
+
+
+async def suggest(
+    env: Environment, publisher: Publisher, contents: ContentReader, held: Held, request: EditRequest
+) -> Published:
+    """Send an edit to the owner of an item.
+
+    Raises:
+        DomainError: the item is the user's or no text, or the change is empty or too large.
+    """
+    store, view, item = env.store, publisher.people, held.record.item_id
+    owner = AuthorId(await store.read(lambda db: owner_of(db, item)) or held.record.author)
+    if owner == view.me:
+        raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
+    _check_request(request)
+    if named := request.shown or (() if request.base is None else (request.base,)):
+        bases = await store.read(lambda db: named_versions(db, item, named))
+        base = await fetch_joined(store, contents, bases, _FETCH_SECONDS)
+    else:
+        base = await fetch_current(store, contents, item, _FETCH_SECONDS)
+    if base is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "a change needs a text that is here and not too long",
+            "write a comment instead",
+        )
+    if request.restore and request.text is None:
+        await contents.need(held, _FETCH_SECONDS)
+        if old := await fetch_joined(store, contents, [held], 0):
+            request = replace(request, text=old.text, title=request.title or old.title)
+    audience = await store.read(lambda db: audience_of_remark(db, held, view))
+    body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience)
+    record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
+    name, readers = view.name(owner)[0], held.record.audience or PUBLIC
+    waits = (
+        f"your suggestion waits for {name} to accept it; all readers of the text can see it"
+        if request.suggest
+        else f"your edit shows once the machine of {name} has taken it in"
+    )
+    return Published(
+        cid_text(record.id),
+        record.kind,
+        base.title,
+        record.time,
+        0,
+        audience_label(view, readers),
+        cid_text(item),
+        warnings=(waits, *notes),
+    )
+
+
+def _check_request(request: EditRequest) -> None:
+    rest = replace(request, path=None, text=None, title=None, tags=None, base=None, shown=(), restore=False)
+    if rest != EditRequest(suggest=request.suggest, message=request.message):
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            "only its author can change more than its text, title and tags",
+            "ask in a comment",
+        )
+    if len(request.message.encode("utf-8", "replace")) > _MESSAGE_BYTES:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            f"the message has more than {_MESSAGE_BYTES} bytes",
+            "say the rest in a reply",
+        )
+
+
+def _comment(
+    env: Environment, publisher: Publisher, base: Joined, request: EditRequest, audience: str
+) -> tuple[Comment, tuple[str, ...]]:
+    """Make the comment, and say what it leaves out; blocking."""
+    held = base.versions[0]
+    if not isinstance(item := held.record.body, Item):
+        raise TypeError(f"a {held.record.kind} is no item")
+    if request.path is None and request.text is None:
+        request = replace(request, text=base.text)
+    check_secret(request.path, request.text, audience)
+    check_secret(None, request.message, audience)
+    new = edited(env.store, held, item, request, publisher.people)
+    too_large = DomainError(
+        ErrorCode.TOO_LARGE,
+        "this change is too large to send to the author at once",
+        "make it in several steps",
+    )
+    if new.data is None:
+        raise too_large
+    typed = new.data.decode("utf-8", "replace")
+    text = without_comments(typed, base.media_type)
+    tags = base.tags if request.tags is None else new.tags
+    try:
+        patch = Patch(
+            diff_of(base.text, text),
+            None if new.title in (base.title, item.title) else clipped(new.title, TITLE_BYTES),
+            tuple(tag for tag in tags if tag not in base.tags),
+            tuple(tag for tag in base.tags if tag not in tags),
+        )
+    except TooDifferent:
+        raise too_large from None
+    if patch == Patch(""):
+        raise DomainError(ErrorCode.CONFLICT, "you changed nothing, so nothing was sent")
+    if (packed := pack_patch(replace(patch, is_edit=not request.suggest))) is None:
+        raise too_large
+    words = f"{without_comments(request.message).strip()}\n\n{HEADING}\n\n{_in_words(patch)}".strip()
+    notes = () if text == typed else ("hidden comments are left out of it, and not kept",)
+    return Comment(held.record.id, words, base=base.ids, patch=packed), notes
+
+
+def _in_words(patch: Patch) -> str:
+    """Word a change for programs that show a comment's text alone."""
+    parts = [f"Title: {patch.title}"] if patch.title else []
+    parts += [f"Add the tag {tag}" for tag in patch.tags_added]
+    parts += [f"Remove the tag {tag}" for tag in patch.tags_removed]
+    for hunk in hunks_of(patch.diff) or ():
+        old, new = (" ".join(" ".join(lines).split()) for lines in (hunk.old, hunk.new))
+        same = len(commonprefix([old, new]))  # noqa: RUF071 - these are no paths
+        tail = len(commonprefix([old[same:][::-1], new[same:][::-1]]))  # noqa: RUF071
+        begin, cut = max(same - _AROUND_CHARS, 0), max(tail - _AROUND_CHARS, 0)
+        for label, side in (("Before", old), ("After", new)):
+            parts.append(
+                f"{label}: {'…' if begin else ''}{side[begin : len(side) - cut]}{'…' if cut else ''}"
+            )
+    return clipped("\n\n".join(parts), _WORDING_BYTES)

@@ -1,0 +1,56 @@
+"""Suggestions and the right to edit, as the control API shows them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.comments import Comment, SuggestedChange
+from pkn_protocol.control.items import Contributor, ItemDetail
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.suggestions import ACCEPTED, HEADING
+from pknd.library.authoring.editors import accepting_device, way_to_edit
+from pknd.library.authoring.successors import is_own
+from pknd.library.authoring.suggestions import suggestions_among
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held
+
+
+def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequence[Comment]) -> list[Comment]:
+    """Add to comments the changes that they suggest."""
+    found = {cid_text(one.record.id): one for one in suggestions_among(db, held)}
+
+    def described(comment: Comment) -> Comment:
+        if (one := found.get(comment.id)) is None or comment.edited is not None:
+            return comment
+        change = SuggestedChange(
+            state=one.state,
+            diff=one.patch.diff and f"--- before\n+++ suggested\n{one.patch.diff}",
+            message=f"\n{comment.text}".rpartition(f"\n{HEADING}\n")[0].strip(),
+            title=one.patch.title,
+            tags_added=one.patch.tags_added,
+            tags_removed=one.patch.tags_removed,
+            is_edit=one.patch.is_edit,
+            decision=None if one.decision is None else cid_text(one.decision.id),
+        )
+        return replace(comment, suggestion=change)
+
+    return [described(comment) for comment in shown]
+
+
+def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
+    """Say how the user can change an item, and credit the people whose suggestions it has."""
+    credited = {one.author: one for one in detail.contributors}
+    for one in detail.comments:
+        if one.suggestion is not None and one.suggestion.state == ACCEPTED:
+            credited.setdefault(
+                one.author, Contributor(one.author, one.author_name, one.author_claimed, one.own)
+            )
+    return replace(
+        detail,
+        contributors=tuple(credited.values()),
+        editing=way_to_edit(db, held, view),
+        decides=is_own(db, held, view.me),
+        friends_edit=accepting_device(db, held) is not None,
+    )

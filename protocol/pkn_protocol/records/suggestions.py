@@ -1,0 +1,67 @@
+"""Suggested changes as they travel in a comment (SPEC, Editing together)."""
+
+from __future__ import annotations
+
+import zlib
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.cbor import BadEncoding, Value, decode, encode
+from pkn_protocol.records.fields import Fields, RecordError
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.values import value_class
+
+ACCEPTED, DECLINED = "accepted", "declined"
+"""The marks of the owner's reply."""
+PACKED_BYTES = 8 * 1024
+"""With 3 KiB of text, the comment still fits into the record that passes it on."""
+UNPACKED_BYTES = 64 * 1024
+HEADING = "Suggested change:"
+"""In the comment's text, between the writer's message and the change in words."""
+
+
+@value_class
+class Patch:
+    """A change of text, title and tags. `is_edit`: an open page takes it without a question."""
+
+    diff: str
+    title: str | None = None
+    tags_added: tuple[str, ...] = ()
+    tags_removed: tuple[str, ...] = ()
+    is_edit: bool = False
+
+
+def pack_patch(patch: Patch) -> bytes | None:
+    """Make the field of a comment; None if the change is too large."""
+    fields: dict[str, Value] = {
+        "diff": patch.diff,
+        "title": patch.title or "",
+        "add": list(patch.tags_added),
+        "remove": list(patch.tags_removed),
+        "edit": patch.is_edit,
+    }
+    data = encode({name: value for name, value in fields.items() if value})
+    packed = zlib.compress(data, 9)
+    return packed if len(data) <= UNPACKED_BYTES and len(packed) <= PACKED_BYTES else None
+
+
+def patch_of(record: Record) -> Patch | None:
+    """Read the change that a comment suggests; None if there is none, or it is malformed.
+
+    A later version of a comment has none: it could swap the change while the owner reads it.
+    """
+    body = record.body
+    if not isinstance(body, Comment) or body.patch is None or not body.base or record.replaces:
+        return None
+    stream = zlib.decompressobj()
+    try:
+        fields = Fields(decode(stream.decompress(body.patch, UNPACKED_BYTES + 1), most_bytes=UNPACKED_BYTES))
+        patch = Patch(
+            fields.optional_text("diff", UNPACKED_BYTES) or "",
+            fields.optional_text("title", limits.TITLE_BYTES),
+            fields.texts("add", limits.TAGS, limits.TAG_BYTES),
+            fields.texts("remove", limits.TAGS, limits.TAG_BYTES),
+            fields.flag("edit"),
+        )
+    except (zlib.error, BadEncoding, RecordError):
+        return None
+    return patch if stream.eof and not stream.unused_data else None

@@ -1,0 +1,73 @@
+"""Unified diffs that are applied to a text."""
+
+from __future__ import annotations
+
+import re
+
+from pkn_protocol.text.differences import unified_diff
+from pkn_protocol.text.matching import lines_of
+from pkn_protocol.values import value_class
+
+_HUNK = re.compile(r"@@ -([0-9]{1,9})(,[0-9]{1,9})? \+[0-9]{1,9}(?:,[0-9]{1,9})? @@")
+
+
+@value_class
+class Hunk:
+    """Lines with their context, before and after a change. `at` counts from 0."""
+
+    at: int
+    old: list[str]
+    new: list[str]
+
+
+def diff_of(before: str, after: str) -> str:
+    """Compare two texts as a unified diff without its two lines of names.
+
+    Raises:
+        TooDifferent: comparing them would take too long.
+    """
+    return unified_diff(before, after, ("", "")).split("\n", 2)[-1]
+
+
+def hunks_of(diff: str) -> list[Hunk] | None:
+    """Read what `diff_of` wrote; None if it is malformed."""
+    hunks: list[Hunk] = []
+    *lines, rest = diff.split("\n")
+    for line in lines:
+        if found := _HUNK.fullmatch(line):
+            hunks.append(Hunk(int(found[1]) - (found[2] != ",0"), [], []))
+        elif not hunks or not line.startswith((" ", "-", "+")):
+            return None
+        else:
+            if line[0] != "+":
+                hunks[-1].old.append(line[1:])
+            if line[0] != "-":
+                hunks[-1].new.append(line[1:])
+    return None if rest else hunks
+
+
+def patched(text: str, diff: str) -> str | None:
+    """Apply a diff; None if it does not fit. A hunk that has moved must fit in exactly one place."""
+    if (hunks := hunks_of(diff)) is None:
+        return None
+    lines = lines_of(text)
+    end = [lines.pop()] if text.endswith("\n") else []
+    whole = _framed(lines)
+    result: list[str] = []
+    done = 0
+    for hunk in hunks:
+        at = hunk.at
+        if lines[at : at + len(hunk.old)] != hunk.old:
+            place = whole.find(wanted := _framed(hunk.old))
+            if place < 0 or whole.find(wanted, place + 1) >= 0:
+                return None
+            at = whole.count("\n", 0, place)
+        if at < done:
+            return None
+        result += lines[done:at] + hunk.new
+        done = at + len(hunk.old)
+    return "\n".join(result + lines[done:] + end)
+
+
+def _framed(lines: list[str]) -> str:
+    return "\n".join(["", *lines, ""])
