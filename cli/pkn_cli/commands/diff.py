@@ -5,15 +5,18 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
+from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import moment
-from pkn_cli.output.changes import diff_lines
+from pkn_cli.output.changes import diff_lines, suggestion_lines
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name
 from pkn_cli.output.terminal import bold
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.items import Version
 from pkn_protocol.control.pages import CHANGES, Comparison
 
@@ -30,10 +33,20 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
     """Show the changes between two versions.
 
     A and B are version numbers or references from pkn history. Without B the command compares A with the
-    current version. Without both it shows the last change.
+    current version. Without both it shows the last change. For a suggestion it shows the suggested change.
     """
-    with StatusLine("fetching", enabled=not app.json):
-        changes = app.answer(CHANGES.of(item), Comparison(before=before, after=after))
+    try:
+        with StatusLine("fetching", enabled=not app.json):
+            changes = app.answer(CHANGES.of(item), Comparison(before=before, after=after))
+    except Failure as failure:
+        comment = comment_named(app, item) if failure.code == "conflict" else None
+        if comment is None or comment.suggestion is None:
+            raise
+        if app.json:
+            app.print_json(to_json(comment.suggestion))
+        else:
+            print_lines(list(suggestion_lines(comment.suggestion)))
+        return
     lines = [f"{_called(changes.before)} → {_called(changes.after)}"]
     if changes.before.title != changes.after.title:
         lines.append(f"title: {title_of(changes.before.title)} → {title_of(changes.after.title)}")

@@ -15,15 +15,16 @@ from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.output.references import short_ref
+from pkn_cli.output.references import name_of, short_ref
 from pkn_cli.writing import editor_at_hand, text_from_file, text_from_stdin
+from pkn_protocol.control.comments import DECLINE
 from pkn_protocol.control.pages import MERGE, Merged, MergeRequest
 
 
 @command(
     "merge",
     prints="the new version's reference, title, kind and size, and who may read it.",
-    examples=["pkn merge h2kq7xmv3a", "pkn merge h2kq7xmv3a 5xq2mzt7bd"],
+    examples=["pkn merge h2kq7xmv3a", "pkn merge h2kq7xmv3a 5xq2mzt7bd", "pkn merge 7dwq4kc2ne --decline"],
 )
 @click.argument("item")
 @click.argument("others", metavar="[OTHER]...", nargs=-1)
@@ -35,15 +36,25 @@ from pkn_protocol.control.pages import MERGE, Merged, MergeRequest
     help="Text that you have merged by hand.",
 )
 @click.option("--title", metavar="T", help="Title of the new version.")
-def merge(app: App, item: str, others: tuple[str, ...], source: str | None, title: str | None) -> None:
+@click.option("--decline", is_flag=True, help="Decline the suggestion.")
+def merge(
+    app: App, item: str, others: tuple[str, ...], source: str | None, title: str | None, decline: bool
+) -> None:
     """Merge the current versions of an item.
 
-    An item has two current versions after two people wrote at the same time. The merged version has the
-    changes of both. Where both changed the same sentence, your editor opens with both wordings between marks:
-    keep one.
+    An item has two current versions after two people wrote at the same time. They read as one text, unless
+    both changed the same sentence. Then your editor opens with both wordings between marks: keep one.
 
     OTHER is a cutting whose changes you want in the item, or one of several versions to merge.
+
+    To accept a suggested change, give its reference from pkn show as ITEM.
     """
+    if decline:
+        if len(others) > 1 or source or title:
+            raise click.UsageError("--decline takes one suggestion alone", click.get_current_context())
+        declined = app.answer(DECLINE.of(others[0] if others else item))
+        app.say(f"declined the suggestion by {name_of(declined, own=declined.own)}")
+        return
     request = MergeRequest(others, _text(source), title)
     reply, merged = _ask(app, item, request)
     if merged.published is None:
@@ -55,7 +66,9 @@ def merge(app: App, item: str, others: tuple[str, ...], source: str | None, titl
         app.print_json(reply)
     elif merged.published is not None:
         print_published(app, merged.published)
-        app.note(f"merged {count(len(merged.merged), 'version')}")
+        app.note(
+            "accepted the suggestion" if merged.accepted else f"merged {count(len(merged.merged), 'version')}"
+        )
 
 
 def _text(source: str | None) -> str | None:

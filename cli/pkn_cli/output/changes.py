@@ -10,10 +10,25 @@ import click
 
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.terminal import coloured, dim
+from pkn_protocol.control.comments import SuggestedChange
 
 _WORD = re.compile(r"\w+|\s+|[^\w\s]")
 _MOST_WORDS = 4_000
 """Most words of a change that is coloured by words. A longer one is coloured by lines."""
+
+
+def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator[str]:
+    """Yield the state of a suggestion and its message; with `whole`, the change too."""
+    state = "waiting for the author" if change.state == "open" else harmless(change.state)
+    yield dim(f"{'an edit' if change.is_edit else 'a suggested change'}, {state}")
+    if change.message:
+        yield harmless(change.message)
+    if whole:
+        if change.title:
+            yield f"title: {harmless(change.title)}"
+        if tags := [*(f"+{tag}" for tag in change.tags_added), *(f"-{tag}" for tag in change.tags_removed)]:
+            yield f"tags: {harmless(' '.join(tags))}"
+        yield from diff_lines(change.diff)
 
 
 def diff_lines(diff: str) -> Iterator[str]:

@@ -47,7 +47,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
         yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
         yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
-    yield from thread_lines(item.comments, one, every=every)
+    yield from thread_lines(item.comments, one, every=every, decides=item.decides)
     fields = [*near_fields(item, every=every), *(record_fields(item) if every and not is_piped else ())]
     if lines := field_lines(fields, styled=dim):
         yield ""

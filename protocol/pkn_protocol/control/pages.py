@@ -37,6 +37,7 @@ class Merged:
     text: str | None = None
     is_based: bool = True
     published: Published | None = None
+    accepted: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,3 +69,10 @@ def is_by_stranger(comment: Comment) -> bool:
 def _distance(comment: Comment) -> int:
     """Return a comment's distance. The user's own stand among those of the people whom they trust."""
     return 1 if comment.own else _FAR if comment.distance is None else comment.distance
+
+
+def without_decisions(comments: Sequence[Comment]) -> list[Comment]:
+    """Leave out the replies that only accept or decline: the suggestion shows its state."""
+    decisions = {one.suggestion.decision for one in comments if one.suggestion is not None}
+    decisions -= {one.reply_to for one in comments}
+    return [one for one in comments if one.id not in decisions]

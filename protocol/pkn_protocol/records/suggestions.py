@@ -37,9 +37,8 @@ def pack_patch(patch: Patch) -> bytes | None:
         "title": patch.title or "",
         "add": list(patch.tags_added),
         "remove": list(patch.tags_removed),
-        "edit": patch.is_edit,
     }
-    data = encode({name: value for name, value in fields.items() if value})
+    data = encode({name: value for name, value in fields.items() if value} | {"edit": patch.is_edit})
     packed = zlib.compress(data, 9)
     return packed if len(data) <= UNPACKED_BYTES and len(packed) <= PACKED_BYTES else None
 

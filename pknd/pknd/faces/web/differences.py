@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
 
+from pkn_protocol.control.items import Comment
 from pkn_protocol.values import value_class
 
 _WORDS = re.compile(r"\s+|[^\s]+")
@@ -32,12 +33,18 @@ class Place:
     changed: bool
 
 
-def places(diff: str) -> Iterator[Place]:
+def suggested_places(comments: Sequence[Comment]) -> dict[str, list[Place]]:
+    """Find the places of each suggestion. Together they take as long as one diff."""
+    diffs = {one.id: one.suggestion.diff for one in comments if one.suggestion is not None}
+    return {comment: list(places(diff, _MOST_PAIRS // len(diffs))) for comment, diff in diffs.items()}
+
+
+def places(diff: str, most_pairs: int = _MOST_PAIRS) -> Iterator[Place]:
     """The places of a unified diff."""
     was: list[str] = []
     now: list[str] = []
     same: list[str] = []
-    left = _MOST_PAIRS
+    left = most_pairs
     lines = diff.split("\n")
     # Two lines name the versions; a line of the text may look like them.
     first = next((number for number, line in enumerate(lines) if _HUNK.match(line)), len(lines))

@@ -105,13 +105,13 @@ async def submitted(request: web.Request, save: Save, template: str, **context: 
 
 def values_of(item: ItemDetail) -> Mapping[str, str]:
     """Fill the editor with an item."""
-    return {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": item.id}
+    base = " ".join(item.shown)
+    return {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
 
 
 def audience_of_files(item: ItemDetail) -> str | None:
     """Name the audience for a new file in a text. None: it shows no files, or its readers are unknown."""
-    is_own = all(one.own for one in item.contributors)
-    is_known = is_own or item.audience not in ("trusted", "me")
+    is_known = item.decides or item.audience not in ("trusted", "me")
     return item.audience if item.media_type == "text/markdown" and is_known else None
 
 

@@ -12,6 +12,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest
 from pknd.faces.web.threads import threads
@@ -62,6 +63,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         readers=await face.readers(detail, near),
         circles=await face.circles() if detail.audience == "public" and not by.own else (),
         threads=everybody,
+        suggested=await asyncio.to_thread(suggested_places, detail.comments),
         versions=history.versions,
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
@@ -73,7 +75,9 @@ async def _item(request: web.Request) -> web.StreamResponse:
 
 
 def _digest(item: ItemDetail) -> str:
-    return digest((item.id, item.heads, item.text_state, item.comments, item.ratings, item.tags_by))
+    return digest(
+        (item.id, item.heads, item.shown, item.text_state, item.comments, item.ratings, item.tags_by)
+    )
 
 
 async def _events(request: web.Request) -> web.StreamResponse:

@@ -30,6 +30,7 @@ from pknd.faces.web import (
     review,
     searching,
     sources,
+    suggestions,
     versions,
     writing,
 )
@@ -80,6 +81,7 @@ def application(face: Face, acts: Acts) -> web.Application:
         reading,
         writing,
         editing,
+        suggestions,
         preview,
         remarks,
         versions,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_protocol.control.items import Comment
-from pkn_protocol.control.threads import in_threads, unfolded
+from pkn_protocol.control.threads import in_threads, unfolded, without_decisions
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import Near
 from pknd.faces.web.words import Speaker
@@ -30,7 +30,7 @@ class Threads:
 
 def threads(comments: Sequence[Comment], near: Near) -> Threads:
     """Order comments: the threads of near people first, and answers below what they answer."""
-    ordered = [comment for _, comment in in_threads(comments)]
+    ordered = [comment for _, comment in in_threads(without_decisions(comments))]
     speakers = {comment.id: near.commenter(comment) for comment in comments}
     open_ones = unfolded(ordered)
     said = [

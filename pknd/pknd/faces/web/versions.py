@@ -8,7 +8,7 @@ from typing import Any
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
+from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail, TextState
 from pkn_protocol.control.pages import CutRequest, MergeRequest
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
@@ -32,8 +32,8 @@ def routes() -> list[web.RouteDef]:
 
 
 def may_edit(item: ItemDetail) -> bool:
-    """Tell whether to offer an edit: of an own item, a public page or a circle's."""
-    return item.trust is Trust.SELF or (item.kind == "page" and item.audience not in ("trusted", "me"))
+    """Tell whether the user can write versions of an item."""
+    return item.editing == DIRECTLY
 
 
 async def _changes(request: web.Request) -> web.StreamResponse:
@@ -96,8 +96,8 @@ async def _join(request: web.Request) -> web.StreamResponse:
     others, text = tuple(field(fields, "merged").split()), None
     if "text" in fields:
         text = field(fields, "text")
-    elif cutting := field(fields, "cutting"):
-        others = (cutting,)
+    elif other := field(fields, "cutting") or field(fields, "suggestion"):
+        others = (other,)
     elif others:
         first = await face.services.pages.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
@@ -109,7 +109,7 @@ async def _join(request: web.Request) -> web.StreamResponse:
         text = chosen(found, [str(pick) for pick in picked])
     merged = await face.services.pages.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
     if merged.published is not None:
-        return go_to(f"/items/{merged.item}")
+        return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
     found = choices(merged.text or "")
     return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)

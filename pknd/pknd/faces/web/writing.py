@@ -17,7 +17,7 @@ from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 
-_KINDS = {"question": Kind.QUESTION, "page": Kind.PAGE}
+_KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 
 
 def routes() -> list[web.RouteDef]:
@@ -28,7 +28,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     """Open an empty editor, or one that begins with what the address gives."""
     face = request.app[FACE]
     values = {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
-    values["kind"] = _KINDS.get(request.query.get("kind", ""), Kind.NOTE)
+    values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     default = (await face.services.config.setting("default_audience")).value
     # An address may come from anywhere, so it cannot make a text public.
     offered = (PRIVATE, *(one.name for one in await face.circles()))
@@ -48,12 +48,13 @@ async def _write(request: web.Request) -> web.StreamResponse:
         if sheet.files:
             await asyncio.to_thread(_check_same_readers, sheet.text, audience)
         text = await sheet.attach(audience)
+        is_for_circle = any(one.name == audience for one in await face.circles())
         wanted = PublishRequest(
             text=text if text.strip() else sheet.title,
             title=sheet.title or None,
             tags=sheet.tags,
             folder=sheet.values.get("folder") or None,
-            kind=_KINDS.get(sheet.values.get("kind", "")),
+            kind=_KINDS.get(sheet.values.get("kind", ""), Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",
         )

@@ -18,16 +18,25 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import capture_file, shown
 from pknd.library.authoring.bookmarks import note_of
-from pknd.library.authoring.carry_over import carried
+from pknd.library.authoring.carry_over import carried, stored_text
 from pknd.library.authoring.link_tables import Targets, lacks_targets
 from pknd.library.authoring.payloads import is_content_of
 from pknd.library.authoring.publisher import Draft
-from pknd.library.authoring.sources import ADDED_TO, SHARED_WITH_PLACE, is_here, note_on_import, note_on_place
-from pknd.library.authoring.successors import replaced_by_next
+from pknd.library.authoring.sources import (
+    ADDED_TO,
+    SHARED_WITH_PLACE,
+    digest_of_content,
+    is_here,
+    note_on_import,
+    note_on_place,
+)
+from pknd.library.authoring.successors import replaced_by, replaced_by_next
+from pknd.library.authoring.suggestions import keeps_edits
 from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import get, versions
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
@@ -110,6 +119,9 @@ class Plan:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
 
+    as_page: bool = False
+    """A note becomes a page."""
+
 
 def plan_file(
     db: sqlite3.Connection,
@@ -135,7 +147,7 @@ def plan_file(
     audience, why = readers.audience(was)
     if audience != was:
         return Plan(file, audience, why, source, left=was)
-    # A page's other authors go on beside the file, and are merged by hand.
+    # A page's other authors go on beside the file.
     own = [one for one in versions(db, source.item) if one.record.author == held.record.author]
     newest = next((one for one in own if one.head), own[0]).record
     # A file gives back a missing content, but not one that a later version has replaced.
@@ -182,12 +194,35 @@ def next_version(
         captured, note = _added_to(db, files, newest.record, captured, title=title)
     elif plan.source.digest == SHARED_WITH_PLACE:
         note = note_on_place(item)
+    elif captured.text is not None and (plan.as_page or keeps_edits(db, item)):
+        return replace(
+            draft, captured=captured, item=item, replaces=_file_versions(db, files, plan.source)
+        ), None
     elif not came_of_file(db, item, newest.record.id):
         note = note_on_import(item)
     return (
         replace(draft, captured=captured, item=item, replaces=replaced_by_next(db, item, came.record.author)),
         note,
     )
+
+
+def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
+    """Plan that a note becomes a page, also if its file is unchanged."""
+    if plan.before is None:
+        return replace(plan, as_page=True)
+    held = get(db, plan.before)
+    is_note = held is not None and held.record.kind == ItemKind.NOTE
+    return replace(plan, as_page=True, is_same=False) if is_note else plan
+
+
+def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
+    """Name the versions that a file's next one replaces, if edits are to stay current beside it."""
+    if (dropped := dropped_versions(db, source.item)) and (came := get(db, source.record)) is not None:
+        # The source then names the version that was kept, which may have edits that the file lacks.
+        stored = stored_text(db, files, came.record)
+        if stored is not None and digest_of_content(stored.data or b"") != source.file.content:
+            return (min(dropped),)
+    return replaced_by(versions(db, source.item), [source.record])
 
 
 def _added_to(
@@ -241,5 +276,5 @@ def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Ta
         lang=item.lang,
         dated=record.dated,
     )
-    replaced = replaced_by_next(db, plan.source.item, record.author)
+    replaced = replaced_by(versions(db, plan.source.item), [record.id])
     return Draft(same, plan.audience, plan.source.item, replaced, source=plan.file, targets=links)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
+from functools import cache, partial
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
-from pknd.formats.capture.captured import Captured
+from pkn_protocol.text.ancestry import Ancestry
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.library.authoring.payloads import content_sizes, is_content_of
+from pknd.library.authoring.suggestions import keeps_edits
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import get_row, versions
 from pknd.storage.store.social.own_settings import shares_state
@@ -33,14 +36,17 @@ class ReturnedItems:
         self._is_shared = shares_state(db)
         if recovery_progress(db) is None and last_rollback(db) is None and not self._is_shared:
             return
-        # A file here may be older than the item that another machine has gone on with.
-        for length, row in db.execute(
-            "SELECT payload.size, record.rowid FROM payload JOIN record ON record.rowid = payload.record"
-            " WHERE record.author = ? AND (record.head OR ?) AND record.shown"
-            " AND record.item NOT IN (SELECT item FROM source) ORDER BY NOT record.head, record.rowid",
-            (me, self._is_shared),
+        is_joint = cache(partial(keeps_edits, db))
+        # A file here may be older than the item that another machine or a colleague has gone on with.
+        for length, row, item, is_head in db.execute(
+            "SELECT payload.size, record.rowid, record.item, record.head"
+            " FROM payload JOIN record ON record.rowid = payload.record"
+            " WHERE record.author = ? AND record.shown AND record.item NOT IN (SELECT item FROM source)"
+            " ORDER BY NOT record.head, record.rowid",
+            (me,),
         ):
-            self._rows.setdefault(length, []).append(row)
+            if is_head or self._is_shared or is_joint(Cid(item)):
+                self._rows.setdefault(length, []).append(row)
 
     def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
         """The item with the name and exactly the content of a file, once; of several the one of its title.
@@ -64,7 +70,13 @@ class ReturnedItems:
     ) -> Source:
         """Go on from the current version of a changed file, if another machine has published that change."""
         if self._is_shared and source.digest != file.digest and source.path == file.path:
-            for record in (one.record for one in versions(db, source.item) if one.head):
+            found = versions(db, source.item)
+            # Where edits are kept, a merge has replaced the file's version at once.
+            earlier = Ancestry({one.record.id: one.record.replaces for one in found}).upto([source.record])
+            is_joint = keeps_edits(db, source.item)
+            for record in (
+                one.record for one in found if one.head or (is_joint and one.record.id not in earlier)
+            ):
                 is_other = record.author == self._me and record.id != source.record
                 if is_other and _says_the_same(record, captured) and has_content(record, captured):
                     self.found.append(Source(file, source.item, record.id))
@@ -95,7 +107,7 @@ def _says_the_same(record: Record, captured: Captured) -> bool:
     return isinstance(item, Item) and (item.title, item.tags, record.kind, record.dated) == (
         " ".join(captured.title.split()),
         captured.tags,
-        captured.kind,
+        ItemKind.PAGE if (record.kind, captured.kind) == (ItemKind.PAGE, ItemKind.NOTE) else captured.kind,
         captured.dated,
     )
 

@@ -87,7 +87,7 @@ class Accepting:
                 check_marks(text, [now.text])
             published = await self._publish(one, now, text, request.title)
             await self._reply(one, now.versions[0], ACCEPTED, (parse_cid(published.id),))
-            return Merged(cid_text(item), merged, published=published)
+            return Merged(cid_text(item), merged, published=published, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:
         """Tell the readers that a suggestion is not taken. The owner can still accept it later."""

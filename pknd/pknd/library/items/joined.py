@@ -8,7 +8,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
@@ -63,7 +63,7 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
     """Describe the joined text instead of that of one version."""
     if joined is None:
         return replace(detail, shown=(detail.id,))
-    links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
+    linked, targets = joined_links(db, joined)
     return replace(
         detail,
         shown=tuple(map(cid_text, joined.ids)),
@@ -71,9 +71,16 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
         size=len(joined.text.encode()),
         title=joined.title,
         tags=joined.tags,
-        linked=tuple(dict.fromkeys(one for linked, _ in links for one in linked)),
-        targets={href: item for _, targets in links for href, item in targets.items()},
+        linked=linked,
+        targets=targets,
     )
+
+
+def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, ...], dict[str, str]]:
+    """As `links_in`, from the tables of all joined versions."""
+    links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
+    linked = dict.fromkeys(one for found, _ in links for one in found)
+    return tuple(linked), {href: item for _, targets in links for href, item in targets.items()}
 
 
 async def joined_payload(

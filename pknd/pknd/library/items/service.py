@@ -27,6 +27,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.steps import Notice
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text, did_key
@@ -40,6 +41,7 @@ from pknd.library.authoring.attachments import MARKUP
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.edit import edited, links_after
 from pknd.library.authoring.editors import way_to_edit
+from pknd.library.authoring.file_merges import merge_with_edits
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Draft, Publisher
@@ -143,6 +145,10 @@ class Items:
             await publisher.write([made])
         await self._note_standalone(request, made.record)
         place = await asyncio.to_thread(self._note_on_place, made.draft)
+        # A conflict is among the notes on any new version.
+        if made.draft.item is not None and made.draft.source is not None:
+            said = await merge_with_edits(self._env, publisher, made.record.id)
+            place += () if said is None or isinstance(said, Notice) else (said,)
         return await self.told(made.record, (*notes_on(made.draft.captured), *planned.notes, *place))
 
     async def _note_standalone(self, request: PublishRequest, record: Record) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -21,6 +22,7 @@ from pknd.formats.capture.export_notes import NotedFields
 from pknd.formats.capture.front_matter import REMARKS_MARK
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.hidden import insertions_of, own_text
+from pknd.library.authoring.joined import joined_heads
 from pknd.library.authoring.link_tables import targets_in
 from pknd.library.items.content_reader import ContentReader
 from pknd.network.contents.content import read_whole
@@ -121,6 +123,9 @@ class MarkdownExport:
         if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
             data = store.read_now(partial(self._text, one=one, held=held, layout=layout, view=view))
             folder.write(one.path, one.item, data, time=one.time)
+        elif joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
+            data = store.read_now(lambda db: joined.own_text(db, store.files, view.me)).encode()
+            folder.write(one.path, one.item, data, time=one.time, fields=_fields(held, item, view))
         elif item.payload is not None and (
             hidden := store.read_now(lambda db: insertions_of(db, held.record))
         ):
@@ -140,11 +145,16 @@ class MarkdownExport:
         if not isinstance(item, Item):
             raise LookupError("it is not an item")
         data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
-        meant = targets_in(db, held.record, data.decode("utf-8", "replace"))
+        files, records = self._env.store.files, [held.record]
+        if joined := joined_heads(db, files, held):
+            data, records = joined.text.encode(), [version.record for version in reversed(joined.versions)]
+            item = replace(item, title=joined.title, tags=joined.tags)
+        shared = data.decode("utf-8", "replace")
+        meant = {href: cid for record in records for href, cid in targets_in(db, record, shared).items()}
         targets = layout.targets(one, (*linked_ids(db, held.record), *meant.values()))
         targets = [target for target in targets if _may_name(db, held, data, target.item)]
         text, others = with_relative_links(
-            own_text(db, self._env.store.files, held, data.decode("utf-8", "replace"), view.me),
+            joined.own_text(db, files, view.me) if joined else own_text(db, files, held, shared, view.me),
             one.path,
             targets,
             meant=meant,

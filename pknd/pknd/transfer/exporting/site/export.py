@@ -24,6 +24,7 @@ from pknd.formats.html.renderer import Renderer, as_written
 from pknd.formats.html.texts import WEB, cleaned
 from pknd.library.authoring.link_targets import named_item
 from pknd.library.items.content_reader import ContentReader
+from pknd.library.items.joined import joined_links
 from pknd.library.items.links import Links, links_in
 from pknd.network.contents.content import SHOWN_TEXT_BYTES
 from pknd.social.trust.circles import PUBLIC
@@ -136,7 +137,8 @@ class SiteExport:
         (one, item), entry = self._items[cid], self._entries[cid]
         if item.payload is None:
             return ""
-        content = pieces(self._env.store, item.payload)
+        joined = self._absent.joined.get(one.row)
+        content = iter([joined.text.encode()]) if joined else pieces(self._env.store, item.payload)
         try:
             if (file := entry.file) is not None:
                 if not await asyncio.to_thread(folder.has, file.path, cid, size=file.size, time=one.time):
@@ -188,6 +190,8 @@ class SiteExport:
     def _links(self, db: sqlite3.Connection, one: Exported, text: str) -> Links:
         held = get_row(db, one.row)
         linked, targets = ((), {}) if held is None else links_in(db, held.record, text)
+        if joined := self._absent.joined.get(one.row):
+            linked, targets = joined_links(db, joined)
         # The title of an item that is not in the site must not become the words of a link.
         return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 

@@ -1,0 +1,61 @@
+"""Suggest a change, decline one, and choose whether friends can edit a page. Accepting is a merge."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.items import EditRequest, ItemDetail
+from pkn_protocol.control.kinds import Kind
+from pknd.faces.web.editing import change_in, context_of, editable
+from pknd.faces.web.editor import Sheet, submitted, values_of
+from pknd.faces.web.face import FACE, Face, field, go_to
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/suggest", _open),
+        web.post("/items/{item}/suggest", _suggest),
+        web.post("/items/{item}/decline", _decline),
+        web.post("/items/{item}/editors", _editors),
+    ]
+
+
+async def _open(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    item = await editable(face, request.match_info["item"])
+    if item.decides:
+        return go_to(f"/items/{item.item}/edit")
+    return face.page(request, "suggest.html", values=values_of(item), **await _context(face, item))
+
+
+async def _suggest(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    item = await face.services.items.show(ref, fetch=False, timeout_s=0)
+
+    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        change = replace(await change_in(sheet, None), suggest=True, message=sheet.values.get("message", ""))
+        sent = await face.services.items.edit(ref, change)
+        return f"/items/{sent.item}", sent.warnings
+
+    return await submitted(request, save, "suggest.html", **await _context(face, item))
+
+
+async def _context(face: Face, item: ItemDetail) -> dict[str, Any]:
+    return await context_of(face, item) | {"takes_no_files": True}
+
+
+async def _decline(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    declined = await face.services.pages.decline(field(await face.form(request), "suggestion"))
+    return go_to(f"/items/{request.match_info['item']}#c-{declined.id}")
+
+
+async def _editors(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    kind = Kind.PAGE if field(await face.form(request), "friends") == "yes" else Kind.NOTE
+    changed = await face.services.items.edit(request.match_info["item"], EditRequest(kind=kind))
+    return go_to(f"/items/{changed.item}")

@@ -1,0 +1,43 @@
+"""The merge of a file's new version with the edits that people made to its item.
+
+The file's own text stays a version, because it is the base for the file's next change.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.base.errors import DomainError
+from pknd.library.authoring.joined import heads_beside, join
+from pknd.library.authoring.merge import merged_draft, plan_merge
+from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import get
+
+_MERGED = "merged with edits that are not in the file"
+
+
+async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
+    """Publish the merge, so that earlier programs show both changes too. Return what to tell the user."""
+    files, me = env.store.files, env.keys.author
+
+    def plan(db: sqlite3.Connection) -> Draft | Notice | None:
+        held = get(db, version)
+        if held is None or not (heads := heads_beside(db, held)):
+            return None
+        item = cid_text(held.record.item_id)
+        if (joined := join(db, files, heads)) is None:
+            step = NextStep(Step.MERGE_VERSIONS, {"item": item})
+            return Notice("its change could not be merged with an edit, so both versions are current", step)
+        merging = plan_merge(db, item, [cid_text(cid) for cid in joined.ids], me)
+        return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
+
+    try:
+        if not isinstance(planned := await env.store.read(plan), Draft):
+            return planned
+        await publisher.publish([planned])
+    except DomainError as error:
+        return f"its merge with an edit was not published: {error.message}"
+    return _MERGED
