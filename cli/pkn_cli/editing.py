@@ -9,7 +9,6 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
-from pkn_cli.writing import text_from_editor
 from pkn_protocol.control.items import ITEM, ItemDetail, TextState
 
 
@@ -27,13 +26,13 @@ def file_given(source: str | None) -> str | None:
     return path
 
 
-def edited_text(app: App, item: str, act: str) -> tuple[str, str]:
-    """Open an item's text in the editor. Return the id of that version, and the changed text.
+def with_whole_text(app: App, item: str, act: str) -> ItemDetail:
+    """Fetch an item whose text is to open in the editor.
 
     `act` is the command that also takes a file.
 
     Raises:
-        Failure: the item has no text to edit, or the user changed nothing.
+        Failure: the item has no text to edit.
     """
     with StatusLine("fetching", enabled=not app.json):
         reply: JsonObject = app.client.json(ITEM.of(item))
@@ -46,4 +45,4 @@ def edited_text(app: App, item: str, act: str) -> tuple[str, str]:
         raise Failure(
             "no-text", why, f"give the new content as a file: {app.typed(f'{act} {short_ref(item)} FILE')}"
         )
-    return detail.id, text_from_editor(detail.text)
+    return detail

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import aiohttp
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
+from pknd.daemon import Daemon
 from tests.support.inside import Inside
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
@@ -43,7 +45,13 @@ async def anna(tmp_path: Path) -> AsyncIterator[Inside]:
 
 @pytest.fixture
 async def browser(anna: Inside) -> AsyncIterator[Browser]:
-    invitation = await anna.daemon.faces.browser.open()
+    async with browser_of(anna.daemon) as opened:
+        yield opened
+
+
+@asynccontextmanager
+async def browser_of(daemon: Daemon) -> AsyncIterator[Browser]:
+    invitation = await daemon.faces.browser.open()
     address = invitation.partition("/enter/")[0]
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
         async with session.get(invitation) as answer:

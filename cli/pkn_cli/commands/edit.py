@@ -10,14 +10,16 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
-from pkn_cli.editing import edited_text, file_given
+from pkn_cli.editing import file_given, with_whole_text
 from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
+from pkn_cli.output.references import item_ref
 from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EDIT, EditRequest, Published
+from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.references import split_version
 
@@ -31,6 +33,7 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit h2kq7xmv3a@3",
         "pkn edit hr/ --folder people --circle team",
+        "pkn edit h2kq7xmv3a --suggest",
     ],
 )
 @click.argument("item")
@@ -46,6 +49,8 @@ from pkn_protocol.control.references import split_version
 @click.option(
     "--kind", type=click.Choice(options.KINDS), help="New kind; --kind file replaces a text with any file."
 )
+@click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
+@click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
 def edit(
     app: App,
     item: str,
@@ -57,19 +62,25 @@ def edit(
     no_tags: bool,
     lang: str | None,
     kind: str | None,
+    suggest: bool,
+    message: str,
 ) -> None:
     """Edit an item or a comment.
 
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
 
-    You can edit your own items, everybody's public pages, and the pages of your circles. Your version of
-    another person's public page is shown to people who have you within their horizon of trust.
+    You can edit your own items and other people's pages; for any other text use --suggest. Your edit of a
+    friend's page for trusted shows once their machine has taken it in. Your version of a public page is
+    shown to people who have you within their horizon of trust.
 
     The title stays, unless you give --title or the new text states another one. The file name and the readers
-    always stay. The source file of an imported item does not change: importing it after a change replaces
-    your edit. Old versions stay readable until you drop them with pkn history --drop-old.
+    always stay. The source file of an imported item does not change: its next import replaces your
+    edit of a note, and is merged with edits of a page.
+    Old versions stay readable until you drop them with pkn history --drop-old.
     """
+    if message and not suggest:
+        raise click.UsageError("--message needs --suggest", click.get_current_context())
     if tags and no_tags:
         raise click.UsageError("--tag and --no-tags cannot be used together", click.get_current_context())
     change = EditRequest(
@@ -84,15 +95,12 @@ def edit(
     )
     if circle is not None and (folder is None or not item.endswith("/")):
         raise click.UsageError("--circle renames a folder: OLD/ --folder NEW", click.get_current_context())
-    if folder is not None and change == EditRequest(folder=folder):
+    if folder is not None and not suggest and change == EditRequest(folder=folder):
         move(app, item, folder, circle)
         return
     if change == EditRequest():
-        if (comment := comment_named(app, item)) is not None:
-            item, change = comment.id, EditRequest(text=text_from_editor(comment.text))
-        else:
-            item, text = edited_text(app, item, "edit")
-            change = EditRequest(text=text, base=item)
+        item, change = _from_editor(app, item, suggest=suggest)
+    change = replace(change, suggest=suggest, message=message)
     with StatusLine("publishing", enabled=not app.json):
         try:
             reply = app.client.json(EDIT.of(item), change)
@@ -102,6 +110,31 @@ def edit(
             # A daemon from before an update does not know the key.
             reply = app.client.json(EDIT.of(item), replace(change, base=None))
     print_published(app, app.result(Published, reply))
+
+
+def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
+    """Let the user change a text. A refusal comes first, so that no writing is in vain."""
+    if (comment := comment_named(app, item)) is not None:
+        if not comment.own or suggest:
+            raise Failure(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")
+        if comment.suggestion is not None:
+            raise Failure(
+                ErrorCode.CONFLICT, "a suggestion cannot be edited", "retract it, and make a new one"
+            )
+        return comment.id, EditRequest(text=text_from_editor(comment.text))
+    detail = with_whole_text(app, item, "edit")
+    if detail.editing == NOT_AT_ALL:
+        raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its circle")
+    if detail.editing == BY_SUGGESTION and not suggest:
+        raise Failure(
+            ErrorCode.NOT_YOURS,
+            f"this {harmless(detail.kind)} is not yours, and only its author can edit it",
+            f"send them your change: {app.typed(f'edit {item_ref(detail.item)} --suggest')}",
+        )
+    if detail.decides and suggest:
+        raise Failure(ErrorCode.CONFLICT, "this item is your own", "edit it without --suggest")
+    text = text_from_editor(detail.text or "")
+    return detail.id, EditRequest(text=text, base=None if detail.shown else detail.id, shown=detail.shown)
 
 
 COMMAND = edit

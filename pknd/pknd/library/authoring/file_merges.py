@@ -6,6 +6,7 @@ The file's own text stays a version, because it is the base for the file's next 
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
@@ -37,7 +38,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     try:
         if not isinstance(planned := await env.store.read(plan), Draft):
             return planned
-        await publisher.publish([planned])
+        await publisher.publish([replace(planned, is_by_others=True)])
     except DomainError as error:
         return f"its merge with an edit was not published: {error.message}"
     return _MERGED

@@ -103,6 +103,8 @@ class Draft:
     """Its folder. This and the next two fields stay as the item has them, unless they are given."""
     was: tuple[Cid, ...] = ()
     editors: str | None = None
+    is_by_others: bool = False
+    """Other people wrote some of it, so its new links must not find the user's files."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Return the content for the audience, and the comments that stay home; as `for_others`."""
@@ -399,7 +401,7 @@ class Publisher:
             path = draft.written_at if draft.source is None else draft.source.path
             before = filter(None, (*draft.replaces, draft.derived_from))
             stated = draft.targets or next_targets(
-                db, hrefs, path or (path_of(db, item) if item else None), before
+                db, hrefs, path or (path_of(db, item) if item and not draft.is_by_others else None), before
             )
             origin = Origin(
                 self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None

@@ -14,6 +14,7 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.authoring.joined import Joined, heads_beside, join
+from pknd.library.authoring.link_tables import missing_in
 from pknd.library.authoring.references import current_version, find_item, split_version
 from pknd.library.authoring.saved_files import allowed_by, note_saved
 from pknd.library.items.content_reader import ContentReader
@@ -73,6 +74,7 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
         tags=joined.tags,
         linked=linked,
         targets=targets,
+        missing_links=missing_in(db, joined.versions[0].record, joined.text, targets),
     )
 
 

@@ -199,6 +199,7 @@ class Items:
             written_at=None if request.path is None else Path(request.path),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
+            is_by_others=is_suggested,
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
         )

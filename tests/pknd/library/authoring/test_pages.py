@@ -37,8 +37,7 @@ async def test_friends_continue_public_pages_and_cut_from_the_rest(tmp_path: Pat
         assert (shown.title, shown.text, shown.author_name) == ("Rye bread", TEXT, "Ben")
         assert [one.author_name for one in shown.contributors] == ["Ann", "Ben"]
         await refused(ben.library.items.edit(page.id, EditRequest(kind=Kind.NOTE)), ErrorCode.NOT_YOURS)
-        for one in (note, sealed):
-            await refused(ben.library.items.edit(one.id, EditRequest(title="Mine")), ErrorCode.NOT_YOURS)
+        await refused(ben.library.items.edit(note.id, EditRequest(title="Mine")), ErrorCode.NOT_YOURS)
         # What is sealed is for whom Ann trusts, and Ben's cutting of it for nobody else.
         cut = await ben.library.pages.cut(sealed.id, CutRequest(text="for friends"))
         assert cut.audience == "private" and "private" in " ".join(cut.warnings)
@@ -207,7 +206,7 @@ async def test_a_file_that_changed_does_not_hide_what_others_wrote(tmp_path: Pat
         path.write_text(TEXT.replace("daily", "weekly"))
         again = await ann.library.items.publish(PublishRequest(path=str(path)))
         assert (again.item, again.kind) == (page.id, "page")
-        await seen(ann, page.id)
+        assert any("merged" in warning for warning in again.warnings)
         assert (await seen(ann, page.id)).text == TEXT.replace("daily", "weekly").replace("230", "240")
 
 

@@ -1,0 +1,143 @@
+"""Edits at the same time, suggestions, and friends' edits, between real daemons."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.pages import Merged, MergeRequest
+from pknd.daemon import Daemon
+from tests.support.authoring import TEXT, friends, reaches, refused, seen
+from tests.support.inside import Inside, until_so
+from tests.support.machines import another_machine, befriend, join, meet, until_same_state
+
+HOT, WEEKLY = TEXT.replace("230", "240"), TEXT.replace("daily", "weekly")
+BOTH = HOT.replace("daily", "weekly")
+
+
+async def reads(daemon: Daemon, item: str, text: str) -> None:
+    async def read() -> str | None:
+        return (await seen(daemon, item)).text
+
+    await until_so("the text", read, text)
+
+
+async def has_states(daemon: Daemon, item: str, *states: str) -> None:
+    async def read() -> tuple[str, ...]:
+        return tuple(one.suggestion.state for one in (await seen(daemon, item)).comments if one.suggestion)
+
+    await until_so("the suggestions", read, states)
+
+
+async def accept(daemon: Daemon, sent: Published) -> Merged:
+    return await daemon.library.pages.merge(sent.id, MergeRequest(), timeout_s=5)
+
+
+async def test_edits_at_once_read_as_one_text_and_the_next_edit_has_both(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        items = ann.library.items
+        page = await items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        await reaches(ben, page)
+        await ben.library.items.edit(page.id, EditRequest(text=HOT, tags=("oven",), base=page.id))
+        await items.edit(page.id, EditRequest(text=WEEKLY + "%%mine%%", base=page.id))
+        for one in (ann, ben):
+            await reads(one, page.id, BOTH)
+        shown = await seen(ben, page.id)
+        assert (shown.shown, shown.versions, shown.tags) == (shown.heads, 3, ("oven",))
+        content = await ben.library.items.payload(page.id, timeout_s=5)
+        assert [chunk async for chunk in content.chunks] == [BOTH.encode()]
+        assert (await seen(ben, f"{page.id}@2")).text == HOT
+
+        await items.edit(page.id, EditRequest(title="Rye bread"))
+        late = await items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool"), shown=(page.id,)))
+        shown = await seen(ann, page.id)
+        assert (shown.text, shown.heads) == (BOTH.replace("warm", "cool"), (late.id,))
+        assert (shown.title, shown.tags, len(shown.hidden_comments)) == ("Rye bread", ("oven",), 1)
+        clash = await items.edit(page.id, EditRequest(text=TEXT.replace("230", "9"), shown=(page.id,)))
+        assert "2 current versions" in clash.warnings[0]
+
+
+async def test_the_author_decides_on_suggestions_after_the_text_has_moved_on(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        note = await ann.library.items.publish(PublishRequest(text=TEXT))
+        await reaches(ben, note)
+        edit = ben.library.items.edit
+        sent = await edit(note.id, EditRequest(text=HOT + "%%psst%%", suggest=True, message="Crust!"))
+        clash = await edit(note.id, EditRequest(text=TEXT.replace("daily", "hourly"), suggest=True))
+        await refused(edit(note.id, EditRequest(text=TEXT, suggest=True)), ErrorCode.CONFLICT)
+        long = " ".join(str(number**7 % 99991) for number in range(9000))
+        await refused(edit(note.id, EditRequest(text=long, suggest=True)), ErrorCode.TOO_LARGE)
+        await refused(accept(ben, sent), ErrorCode.NOT_YOURS)
+        await ann.library.items.edit(note.id, EditRequest(text=WEEKLY + "%%mine%%"))
+        await has_states(ann, note.id, "open", "open")
+        comment = await ann.library.items.comment(sent.id)
+        assert "Crust!" in comment.text and "Bake at 240" in comment.text and "psst" not in repr(comment)
+
+        await accept(ann, sent)
+        await refused(accept(ann, sent), ErrorCode.CONFLICT)
+        found = await accept(ann, clash)
+        assert (found.conflicts, found.published) == (1, None)
+        await ann.library.pages.decline(clash.id)
+        await has_states(ben, note.id, "accepted", "declined")
+        await reads(ben, note.id, BOTH)
+        shown = await seen(ann, note.id)
+        assert [one.author_name for one in shown.contributors] == ["Ann", "Ben"] and shown.hidden_comments
+        await ann.library.pages.merge(clash.id, MergeRequest(found.merged, TEXT), timeout_s=5)
+        await has_states(ben, note.id, "accepted", "accepted")
+
+
+async def test_one_machine_of_the_author_takes_in_a_friends_edits(tmp_path: Path) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    laptop = another_machine(ann)
+    async with ben.running():
+        async with ann.running():
+            await befriend(ann, ben)
+            await join(laptop, ann)
+            page = await ann.daemon.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE))
+            async with laptop.running():
+                await meet(laptop, ann)
+                await until_same_state(ann, laptop)
+                await reaches(laptop.daemon, page)
+            await reaches(ben.daemon, page)
+        edit = ben.daemon.library.items.edit
+        assert "once the machine of Ann" in (await edit(page.id, EditRequest(text=HOT))).warnings[0]
+        await edit(page.id, EditRequest(text=TEXT.replace("230", "9")))
+        await edit(page.id, EditRequest(title="Mine", suggest=True))
+        await edit(page.id, EditRequest(text=WEEKLY))
+        async with laptop.running():
+            await meet(laptop, ben)
+            await has_states(laptop.daemon, page.id, *["open"] * 4)
+            async with ann.running():
+                await meet(ann, ben)
+                await has_states(ben.daemon, page.id, "accepted", "open", "open", "accepted")
+                await reads(ben.daemon, page.id, BOTH)
+                shown = await seen(ben.daemon, page.id)
+                assert (shown.versions, shown.by) == (3, ann.env.keys.device.hex())
+                closed = await ann.daemon.library.items.edit(page.id, EditRequest(kind=Kind.NOTE))
+                await reaches(ben.daemon, closed)
+                await refused(edit(page.id, EditRequest(text=TEXT)), ErrorCode.NOT_YOURS)
+
+
+async def test_an_accepted_suggestion_outlasts_changes_of_the_file(tmp_path: Path) -> None:
+    path, diary = tmp_path / "rye.md", tmp_path / "diary.md"
+    async with friends(tmp_path / "homes") as (ann, ben):
+
+        async def publish(text: str) -> Published:
+            path.write_text(text)
+            return await ann.library.items.publish(PublishRequest(path=str(path)))
+
+        diary.write_text("# Diary")
+        await ann.library.items.publish(PublishRequest(path=str(diary), audience="private"))
+        note, link = await publish(TEXT), "\n[See](diary.md)\n"
+        await reaches(ben, note)
+        sent = await ben.library.items.edit(note.id, EditRequest(text=HOT + link, suggest=True))
+        await has_states(ann, note.id, "open")
+        await accept(ann, sent)
+        for often in ("weekly", "monthly"):
+            await publish(TEXT.replace("daily", often))
+            shown = await seen(ann, note.id)
+            assert (shown.text, len(shown.heads), shown.links) == (HOT.replace("daily", often) + link, 1, ())
+        await ann.library.pages.drop_old(note.id)
+        assert "2 current versions" in (await publish(TEXT)).warnings[0]
