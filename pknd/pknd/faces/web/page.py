@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.references import PAGE_PORT
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.control.acts import Acts
@@ -25,7 +26,6 @@ from pknd.storage.store.sources.served_feeds import served_feeds
 if TYPE_CHECKING:
     from pknd.faces.web.face import Face
 
-DEFAULT_PORT = 7868
 _PORT, _SECRET = "web:port", "web:secret"
 
 
@@ -110,7 +110,7 @@ class WebPage:
         """Listen on the port of the last time, else the usual one, else any free one, which is kept."""
         kept = await self._env.store.read(lambda db: get_setting(db, _PORT))
         known = int.from_bytes(kept or b"", "big")
-        for port in dict.fromkeys((known or DEFAULT_PORT, 0)):
+        for port in dict.fromkeys((known or PAGE_PORT, 0)):
             site = web.TCPSite(runner, HOST, port)
             try:
                 await site.start()

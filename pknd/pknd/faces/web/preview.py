@@ -10,12 +10,15 @@ from urllib.parse import quote, unquote
 from aiohttp import web
 from markupsafe import Markup
 
+from pkn_protocol.records.paths import typed_path
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.linked_texts import new_pages, with_embeds
 from pknd.faces.web.pending import PendingFile
 from pknd.formats.capture.comments import without_comments
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import cleaned
+from pknd.library.items.embeds import Text, assembled
 from pknd.library.items.links import PICTURES, Links
 
 
@@ -39,7 +42,9 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
         page = await face.renderer.markdown(text, values.get("title", ""))
     else:
         page = text if media_type == "text/html" else as_written(text)
-    links = Links((), {}) if item is None else Links(item.linked, item.targets)
+    to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
+    draft = await face.services.items.links.draft(text, to=to, folder=folder, item=ref or "")
+    links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
     warnings: list[str] = []
     pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
     pending |= {file.name: file.key for file in files}
@@ -48,7 +53,11 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
         key = pending.get(unquote(href.strip("[]").partition("|")[0]))
         return links.find(href) if key is None else f"/pending/{key}"
 
-    return Preview(await asyncio.to_thread(lambda: cleaned(links.in_place(page), find)), warnings)
+    def clean(part: str, its: Links) -> str:
+        return cleaned(its.in_place(part), find if its is links else its.find)
+
+    shown = await with_embeds(face, Text(item.item if item else "", "", page, links), to)
+    return Preview(await asyncio.to_thread(assembled, shown, clean), [*draft.warnings, *warnings])
 
 
 async def _preview(request: web.Request) -> web.StreamResponse:

@@ -7,7 +7,7 @@ import asyncio
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.errors import ErrorCode, http_status
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
@@ -15,13 +15,15 @@ from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.linked_texts import CommentLinks, clean, links_of_item, with_embeds
 from pknd.faces.web.threads import threads
 from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import measures
 from pknd.formats.html.renderer import as_written
-from pknd.formats.html.texts import cleaned
-from pknd.library.items.links import PICTURES, Links, player_of
+from pknd.library.authoring.link_targets import named_item
+from pknd.library.items.embeds import Text, assembled
+from pknd.library.items.links import PICTURES, player_of
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
@@ -43,7 +45,17 @@ def routes() -> list[web.RouteDef]:
 async def _item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     ref = request.match_info["item"]
-    detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
+    try:
+        detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
+    except DomainError as error:
+        if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED) or not named_item(f"pkn:{ref}"):
+            raise
+        return face.page(
+            request,
+            "absent.html",
+            status=http_status(error.code),
+            is_deleted=error.code is ErrorCode.RETRACTED,
+        )
     near, history = await asyncio.gather(face.speakers(), face.services.items.history(ref))
     by = near.by_id(
         detail.author,
@@ -64,6 +76,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         circles=await face.circles() if detail.audience == "public" and not by.own else (),
         threads=everybody,
         suggested=await asyncio.to_thread(suggested_places, detail.comments),
+        with_links=await CommentLinks.of(face, detail),
         versions=history.versions,
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
@@ -76,7 +89,16 @@ async def _item(request: web.Request) -> web.StreamResponse:
 
 def _digest(item: ItemDetail) -> str:
     return digest(
-        (item.id, item.heads, item.shown, item.text_state, item.comments, item.ratings, item.tags_by)
+        (
+            item.id,
+            item.heads,
+            item.shown,
+            item.text_state,
+            item.targets,
+            item.comments,
+            item.ratings,
+            item.tags_by,
+        )
     )
 
 
@@ -97,8 +119,8 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
         page = await face.renderer.markdown(item.text, item.title)
     else:
         page = item.text if item.media_type == "text/html" else as_written(item.text)
-    links = Links(item.linked, item.targets)
-    return await asyncio.to_thread(lambda: cleaned(links.in_place(page), links.find))
+    text = await with_embeds(face, Text(item.item, item.title, page, links_of_item(item)), item.audience)
+    return await asyncio.to_thread(assembled, text, clean)
 
 
 async def _content(request: web.Request) -> web.StreamResponse:

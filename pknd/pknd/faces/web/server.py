@@ -15,6 +15,7 @@ from pknd.base import log
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
 from pknd.faces.web import (
+    arriving,
     circles,
     collections,
     devices,
@@ -22,6 +23,7 @@ from pknd.faces.web import (
     feeds,
     home,
     invitations,
+    linked_texts,
     machine,
     people,
     preview,
@@ -79,6 +81,8 @@ def application(face: Face, acts: Acts) -> web.Application:
         home,
         searching,
         reading,
+        linked_texts,
+        arriving,
         writing,
         editing,
         suggestions,
@@ -150,12 +154,12 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
         return _refused(request, "origin")
     is_open = request.path.startswith(_OPEN)
     if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not is_open:
-        return _refused(request, "site")
+        return arriving.arrival(request) if arriving.is_arrival(request) else _refused(request, "site")
     if is_open:
         return await handler(request)
     cookie = request.cookies.get(cookie_name(face.port), "")
     if not face.gate.knows(cookie):
-        return face.stranger(request)
+        return arriving.unknown_browser(request)
     request[COOKIE] = cookie
     return await handler(request)
 

@@ -6,13 +6,13 @@ import re
 import sqlite3
 from dataclasses import replace
 
-from pkn_protocol.control.items import Linked
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.control.items import ItemDetail, Linked
+from pkn_protocol.records.ids import Cid, cid_text, parse_did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP, typed_path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.links import links_of
-from pknd.library.authoring.link_tables import draft_targets, missing_in, targets_in
+from pknd.library.authoring.link_tables import comment_targets, draft_targets, missing_in, targets_in
 from pknd.library.authoring.link_targets import local_hrefs
 from pknd.library.authoring.link_titles import Origin, Titles, origin_in
 from pknd.library.authoring.link_warnings import link_warnings
@@ -28,6 +28,8 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.store import Store
 
 _MOST_COMPLETIONS = 10
+_MOST_COMMENTS = 200
+"""With links, on one item. Those of strangers come last."""
 _TYPED_CHARS = 200
 _UNFIT = re.compile(r"[\[\]|#\\`<*]")
 """Signs that a wiki link would misread."""
@@ -47,7 +49,7 @@ class DraftLinks:
     linked: tuple[Linked, ...]
     targets: dict[str, str]
     missing: tuple[str, ...]
-    warnings: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
 
 
 class Linking:
@@ -90,6 +92,20 @@ class Linking:
             return DraftLinks(*described_targets(db, targets), missing, warnings)
 
         return await self._store.read(work)
+
+    async def in_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
+        """Find the targets of the comments on an item, by the id of each."""
+        comments = [one for one in item.comments if "[[" in one.text or "bafyrei" in one.text]
+        comments.sort(key=lambda one: one.distance is None)
+
+        def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
+            about, found = find_item(db, item.id).record, {}
+            for one in comments[:_MOST_COMMENTS]:
+                targets, missing = comment_targets(db, about, parse_did_key(one.author), one.text)
+                found[one.id] = DraftLinks(*described_targets(db, targets), missing)
+            return found
+
+        return await self._store.read(work) if comments else {}
 
     async def warnings(self, record: Record) -> tuple[str, ...]:
         """Tell of the links in a new version that will not work for its readers."""

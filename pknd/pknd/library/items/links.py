@@ -9,22 +9,34 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
 from pkn_protocol.control.items import Linked
+from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
 from pknd.library.authoring.link_tables import current_items, targets_in
+from pknd.library.authoring.link_titles import name_in_link, names_file
 from pknd.storage.store.records.links import linked_ids
 
 PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/svg+xml")
 """Pictures that browsers draw."""
-_EMBEDDED = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
+EMBEDDED = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
+_LINK = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
+_NOTES = ("text/markdown", "text/plain")
+_ID_START = "bafyrei"
 _SCHEME = "pkn:"
 
 
 class Links:
-    """Addresses of the items that a text links to, by what the text calls them."""
+    """Addresses of the items that a text links to, by what the text calls them.
 
-    def __init__(self, linked: Sequence[Linked], targets: Mapping[str, str]) -> None:
+    `missing` has the addresses at which the reader can make missing pages. An export has none.
+    """
+
+    def __init__(
+        self, linked: Sequence[Linked], targets: Mapping[str, str], missing: Mapping[str, str] | None = None
+    ) -> None:
+        self._explains = missing is not None
+        self._missing = {link_key(href): address for href, address in (missing or {}).items()}
         self._linked = {one.id: one for one in linked}
         self._targets = {link_key(href): item for href, item in targets.items()}
 
@@ -35,19 +47,38 @@ class Links:
     def find(self, href: str) -> str | None:
         """Return the address of that item in the page."""
         item = self.item(href)
-        return None if item is None else f"/items/{quote(item, safe='')}"
+        return self._missing.get(link_key(href)) if item is None else f"/items/{quote(item, safe='')}"
+
+    def is_note(self, item: str) -> bool:
+        """Tell whether a linked item is a text that another one can embed."""
+        return item in self._linked and self._linked[item].media_type in _NOTES
 
     def in_place(self, rendered: str) -> str:
         """Turn embedded recordings and films into players, and other items that are no pictures into links.
 
         Markdown writes all of them as pictures. The result still has to be cleaned.
         """
-        return _EMBEDDED.sub(self._embedded, rendered)
+        return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
+
+    def _link(self, link: re.Match[str]) -> str:
+        """Lead a copied address to the reader's own page, and say why a wiki link leads to no item."""
+        href, rest, words = link.groups()
+        if address := ITEM_LINK.fullmatch(href):
+            if address[1] in words and (target := self._linked.get(address[1])):
+                words = html.escape(target.title)
+            href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
+        elif link_key(plain := html.unescape(href)) in self._missing:
+            rest += ' title="This page does not exist yet. Click to write it."'
+        elif self._explains and plain.startswith("[[") and name_in_link(plain) and not self.item(plain):
+            rest += ' title="It has not arrived yet, or it is not shared with you."'
+        return f'<a href="{href}"{rest}>{words}'
 
     def _embedded(self, picture: re.Match[str]) -> str:
         source, words = picture.groups()
         item = self.item(html.unescape(source))
         target = self._linked.get(item or "")
+        if item is None and source.startswith("[[") and not names_file(html.unescape(source)):
+            return f'<a href="{source}">{words}</a>'
         if target is None:
             # A note may embed a part of itself.
             return (
@@ -88,4 +119,5 @@ def player_of(media_type: str | None) -> str | None:
 
 
 def _reference(href: str) -> str:
-    return href.removeprefix(_SCHEME).partition("#")[0]
+    # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
+    return _ID_START + href.removeprefix(_SCHEME).partition("#")[0].removeprefix(_ID_START)

@@ -23,7 +23,9 @@ from pknd.formats.capture.html import visible_text
 from pknd.formats.html.renderer import Renderer, as_written
 from pknd.formats.html.texts import WEB, cleaned
 from pknd.library.authoring.link_targets import named_item
+from pknd.library.authoring.link_titles import linking_by_name
 from pknd.library.items.content_reader import ContentReader
+from pknd.library.items.embeds import Embeds, Text, assembled
 from pknd.library.items.joined import joined_links
 from pknd.library.items.links import Links, links_in
 from pknd.network.contents.content import SHOWN_TEXT_BYTES
@@ -85,15 +87,15 @@ class SiteExport:
         async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
             yield progress
         renderer = Renderer(seconds=_RENDER_SECONDS)
+        load = partial(self._text, folder, renderer)
         async with filling(folder):
             if not folder.generated(SEARCH_INDEX):
                 # It marks the folder as a site, also after an interruption.
                 await asyncio.to_thread(folder.write, SEARCH_INDEX, None, b"", time=self._env.now())
             try:
                 for done, (cid, entry) in enumerate(self._entries.items(), 1):
-                    text = await self._content(cid, folder)
-                    html = await _html(self._items[cid][0], text, renderer) if text else ""
-                    await asyncio.to_thread(self._write_page, cid, text, html, folder, pages)
+                    text = await Embeds(load).gather(await load(cid_text(cid)))
+                    await asyncio.to_thread(self._write_page, cid, text, folder, pages)
                     yield Progress(done, len(self._entries), entry.title)
             finally:
                 await renderer.close()
@@ -116,6 +118,10 @@ class SiteExport:
             self._entries[cid] = entry = self._entry(one, item, dates[cid])
             for linked in links[cid]:
                 self._backlinks.setdefault(linked, []).append(entry)
+        for cid in self._entries:
+            for held in linking_by_name(db, cid, most=len(self._entries)):
+                if (source := held.record.item_id) in links and cid not in links[source]:
+                    self._backlinks.setdefault(cid, []).append(self._entries[source])
         return Pages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
 
     def _entry(self, one: Exported, item: Item, date: int) -> Entry:
@@ -153,10 +159,18 @@ class SiteExport:
             return ""
         return text
 
-    def _write_page(self, cid: Cid, written: str, html: str, folder: ExportFolder, pages: Pages) -> None:
+    async def _text(self, folder: ExportFolder, renderer: Renderer, item: str) -> Text:
+        """Render an item of the site. Its links know no other items, so it embeds no others either."""
+        cid = parse_cid(item)
+        one, written = self._items[cid][0], await self._content(cid, folder)
+        html = await _html(one, written, renderer) if written else ""
+        return Text(
+            item, one.title, html, await self._env.store.read(partial(self._links, one=one, text=written))
+        )
+
+    def _write_page(self, cid: Cid, whole: Text, folder: ExportFolder, pages: Pages) -> None:
         (one, item), entry = self._items[cid], self._entries[cid]
-        links = self._env.store.read_now(partial(self._links, one=one, text=written))
-        text = self._linked(html, links, "../")
+        html, text = whole.html, assembled(whole, partial(self._linked, top="../"))
         seen = visible_text(text)
         entry.words = " ".join(dict.fromkeys(seen.lower().split()))
         if html and one.is_markdown and item.page_sketch is None:
@@ -178,7 +192,7 @@ class SiteExport:
                     uri=did_key(one.author),
                     url=self._base + quote(entry.path),
                     summary="" if html else entry.excerpt,
-                    html=str(self._linked(html, links, self._base)),
+                    html=str(assembled(whole, partial(self._linked, top=self._base))),
                     lang=entry.lang,
                     tags=entry.tags,
                     media=[AtomMedia(self._base + quote(file.path), file.media_type, file.size)]

@@ -1,0 +1,137 @@
+"""Texts and comments with their links, their missing pages and the notes that they embed."""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import re
+from collections.abc import Iterable
+from urllib.parse import urlencode
+
+from aiohttp import web
+from markupsafe import Markup
+
+from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.references import ITEM_LINK
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face
+from pknd.formats.html.renderer import as_written
+from pknd.formats.html.texts import cleaned
+from pknd.library.authoring.link_titles import name_in_link
+from pknd.library.items.embeds import Embeds, Text
+from pknd.library.items.links import Links
+from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+
+_FETCH_SECONDS = 3.0
+"""For all embedded notes of a page."""
+_IN_COMMENT = re.compile(
+    r"`[^`\n]*`|!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
+    r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
+    rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
+)
+"""Code and other tags match too, so that nothing within them is taken for a link."""
+_REMARKS = {
+    TextState.UNREACHABLE: "Its text has not arrived yet.",
+    TextState.CUT: "This is its beginning.",
+}
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/complete/titles", _complete)]
+
+
+async def _complete(request: web.Request) -> web.StreamResponse:
+    given = {name: request.query.get(name, "") for name in ("to", "folder", "item")}
+    found = await request.app[FACE].services.items.links.complete(request.query.get("q", ""), **given)
+    return web.json_response(
+        [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in found]
+    )
+
+
+def new_pages(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
+    """Give each link to a missing page the address of an editor that makes it."""
+    addresses = {}
+    for href in missing:
+        above, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
+        wanted = {
+            "title": title.removesuffix(".md"),
+            "to": audience,
+            "folder": (above if slash else folder).strip("/"),
+        }
+        addresses[href] = f"/write?{urlencode(wanted)}"
+    return addresses
+
+
+def links_of_item(item: ItemDetail) -> Links:
+    return Links(item.linked, item.targets, new_pages(item.missing_links, item.audience, item.folder))
+
+
+def clean(page: str, links: Links) -> Markup:
+    """Clean a text whose links lead into the page; blocking."""
+    return cleaned(links.in_place(page), links.find)
+
+
+async def with_embeds(face: Face, text: Text, audience: str) -> Text:
+    """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine."""
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + _FETCH_SECONDS
+
+    async def load(ref: str) -> Text | None:
+        left = deadline - loop.time()
+        try:
+            note = await face.services.items.show(ref, fetch=left > 0, timeout_s=max(left, 0))
+        except DomainError:
+            # It was deleted just now. Its link says so.
+            return None
+        page = ""
+        if note.text:
+            is_markdown = note.media_type == "text/markdown"
+            page = (
+                await face.renderer.markdown(note.text, note.title) if is_markdown else as_written(note.text)
+            )
+        remark = _REMARKS.get(note.text_state, "")
+        if audience != PRIVATE and note.audience not in (PUBLIC, audience):
+            readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(
+                note.audience, note.audience
+            )
+            remark = f"Only for {readers}. {remark}"
+        return Text(note.item, note.title, page, links_of_item(note), remark)
+
+    return await Embeds(load).gather(text)
+
+
+class CommentLinks:
+    """Filter for the paragraphs of an item's comments, which are escaped already."""
+
+    def __init__(self, links: dict[str, Links]) -> None:
+        self._links = links
+
+    @classmethod
+    async def of(cls, face: Face, item: ItemDetail) -> CommentLinks:
+        found = await face.services.items.links.in_comments(item)
+        return cls(
+            {
+                comment: Links(one.linked, one.targets, new_pages(one.missing, item.audience, item.folder))
+                for comment, one in found.items()
+            }
+        )
+
+    def __call__(self, paragraph: Markup, comment: str) -> Markup:
+        if (links := self._links.get(comment)) is None:
+            return paragraph
+
+        def linked(found: re.Match[str]) -> str:
+            if found["wiki"]:
+                written = Markup(found["wiki"]).striptags()  # noqa: S704 - a part of the paragraph
+                href, words = f"[[{written}]]", written.partition("|")[2] or written
+            elif found["id"]:
+                href, words = found["id"], html.unescape(re.sub(r"\\(.)", r"\1", found["words"]))
+            elif found["address"]:
+                href = words = found["address"]
+            else:
+                return found[0]
+            if found["wiki"] and not href.startswith("[[#") and links.find(href) is None:
+                return found[0]
+            return clean(f'<a href="{html.escape(href)}">{html.escape(words)}</a>', links)
+
+        return Markup(_IN_COMMENT.sub(linked, str(paragraph)))  # noqa: S704 - the new parts are clean
