@@ -61,6 +61,23 @@ async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(anna: Node,
         assert SECRET in (await call(client, "read", note=item))["text"]
 
 
+async def test_results_can_be_cited_and_listed(anna: Node) -> None:
+    anna.publish("# Salary\n\nToo low.", "--to", "private", "--folder", "divorce")
+    async with assistant(anna) as client:
+        assert all(
+            one.annotations and one.annotations.read_only_hint for one in (await client.list_tools()).tools
+        )
+        listed = await call(client, "list_collection")
+        assert "Spare key" not in str(listed) and "divorce" not in str(listed)
+        note = next(one for one in listed["notes"] if one["title"] == "Sourdough")
+        assert note.items() <= (await call(client, "read", note=note["address"])).items()
+        assert note["audience"] == "public" and note["date"].startswith("20")
+        assert note["address"] in anna.run("show", "Sourdough").stdout
+        assert "sourdough" in (await call(client, "search", question="sourdogh"))["hint"].lower()
+        assert "flowerpot" not in str(await call(client, "search", question="flowerpott"))
+        assert (await client.call_tool("read", {"note": "Spare key"})).is_error
+
+
 async def test_hidden_comments_are_private_too(anna: Node) -> None:
     item = anna.control.publish("Flour is cheap. %%Bruno overcharges%% Buy more.", to="public").id
     anna.pkn("comment", item, "Agreed. <!-- Bruno overcharges -->")

@@ -25,6 +25,8 @@ class TreeRequest:
     tags: tuple[str, ...] = ()
     kind: Kind | None = None
     since: int | None = between(0, 2**48, None)
+    private: bool = True
+    """Private items count too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +40,7 @@ class TreeEntry:
     name: str | None
     time: int
     front: bool
+    audience: str = ""
 
 
 @dataclass(frozen=True, slots=True)

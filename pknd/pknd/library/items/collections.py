@@ -6,6 +6,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from dataclasses import replace
 
 from pkn_protocol.control.collections import (
     MoveRequest,
@@ -29,6 +30,7 @@ from pknd.library.authoring.typed_folders import checked_folder
 from pknd.library.items.whereabouts import note_of
 from pknd.social.people.references import find_person
 from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of
@@ -80,7 +82,16 @@ class Collections:
             entries: list[TreeEntry] = []
             for path in sorted(opened, key=_path_order):
                 entries += (
-                    TreeEntry(cid_text(one.item), one.title, one.kind, path, one.name, one.time, one.is_front)
+                    TreeEntry(
+                        cid_text(one.item),
+                        one.title,
+                        one.kind,
+                        path,
+                        one.name,
+                        one.time,
+                        one.is_front,
+                        audience_label(self._publisher.people, one.audience or PUBLIC),
+                    )
                     for one in reader.entries(path, limit=request.limit - len(entries))
                 )
             folders = tuple(TreeFolder(path, totals[path]) for path in sorted(totals, key=_path_order))
@@ -150,8 +161,10 @@ class Collections:
         owner = None if audience in view.circles else view.me
         if request.author is not None:
             owner = find_person(db, view, request.author)
-        wanted = Filter(clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now())
-        return TreeReader(db, wanted, owner)
+        wanted = Filter(
+            clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
+        )
+        return TreeReader(db, replace(wanted, private=request.private), owner)
 
 
 def no_folder(path: str) -> DomainError:

@@ -213,7 +213,7 @@ class Importer:
                 *done.notes,
                 *more,
                 *planned.placing.notes,
-                *dead_links(survey, new),
+                *await self._env.store.read(lambda db: list(dead_links(db, people, survey, new))),
             ),
             tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
             linked,

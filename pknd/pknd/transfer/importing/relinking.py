@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from pkn_protocol import amounts
@@ -19,8 +19,11 @@ from pknd.formats.capture.files import shown
 from pknd.library.authoring.link_tables import (
     Targets,
 )
+from pknd.library.authoring.link_titles import Origin, Titles, names_file
+from pknd.library.authoring.link_warnings import link_warnings
 from pknd.library.authoring.planning import Plan, lacks_links, plan_file, with_links
 from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.survey import Survey, Surveyed
@@ -61,10 +64,19 @@ def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Pl
     return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(survey, number)))
 
 
-def dead_links(survey: Survey, numbers: Iterable[int]) -> Iterator[FileNote]:
-    """Tell of the links in notes that mean no imported file."""
-    for one in map(survey.files.__getitem__, numbers):
+def dead_links(
+    db: sqlite3.Connection, people: PeopleView, survey: Survey, plans: Mapping[int, Plan]
+) -> Iterator[FileNote]:
+    """Tell of the links in notes that mean no item, or one from elsewhere that has fewer readers."""
+    for number, plan in plans.items():
+        one = survey.files[number]
         dead = [href for href, target in one.targets if target is None and not _NO_FILE.match(href)]
+        if wiki := [href for href in dead if href.startswith("[[") and not names_file(href)]:
+            titles = Titles(db, Origin(people.me, plan.audience), friends=True)
+            found = {href: meant.item for href in wiki if (meant := titles.find(href))}
+            dead = [href for href in dead if href not in found]
+            for warning in link_warnings(db, people, titles.origin, found.values(), ()):
+                yield FileNote(shown(one.file.path), warning)
         if dead and not one.is_shown:
             named = ", ".join(f'"{href}"' for href in dead[:_NAMED_LINKS]) + (
                 ", …" if dead[_NAMED_LINKS:] else ""

@@ -181,7 +181,7 @@ class Filter:
     - `audience`: public, sealed (any other), or a circle's name.
     - `tags`: by the item's author, the user or trusted people.
     - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
-    - `feeds`: include feed entries.
+    - `feeds`, `private`: include feed entries, and private items.
     - `unanswered`: questions within the horizon that only their author or strangers commented on.
     """
 
@@ -195,6 +195,7 @@ class Filter:
     feeds: bool = True
     unanswered: bool = False
     attachments: bool = True
+    private: bool = True
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -230,6 +231,8 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         )
     if not wanted.attachments:
         clauses.append(NO_ATTACHMENT)
+    if not wanted.private:
+        clauses.append("record.audience IS NOT 'private'")
     if not wanted.feeds:
         clauses.append(NO_FEED_ENTRY)
     for tag in wanted.tags:

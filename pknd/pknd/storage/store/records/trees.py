@@ -19,6 +19,7 @@ class Entry(NamedTuple):
     name: str | None
     time: int
     owner: AuthorId
+    audience: str | None
     is_front: bool
 
 
@@ -38,8 +39,8 @@ class TreeReader:
     def entries(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Entry]:
         """List a folder's own items: the front page, then the others by title."""
         rows = self._db.execute(
-            f"SELECT item, title, kind, name, time, owner, position FROM {self._rows} AND folder = ?"
-            " ORDER BY position LIMIT ? OFFSET ?",
+            f"SELECT item, title, kind, name, time, owner, audience, position FROM {self._rows}"
+            " AND folder = ? ORDER BY position LIMIT ? OFFSET ?",
             (*self._values, folder_key(folder), limit, skip),
         )
         return [
