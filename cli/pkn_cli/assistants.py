@@ -89,10 +89,17 @@ class _Tools:
         scope = Scope.HORIZON if self._allowed.people else Scope.LOCAL
         result = self._client.call(QUERY, QueryRequest(question, limit=self._more(limit), scope=scope))
         # The hint depends on whether anything was found, a private note too.
-        hint = result.hint if self._allowed.private else ""
-        if words := [one.instead for one in result.did_you_mean if self._may_know(one.instead)]:
-            hint = "; ".join(filter(None, (hint, f"did you mean: {', '.join(words)}")))
-        return {"notes": self._shown(result.hits, limit), "hint": hint}
+        hints = [result.hint] if self._allowed.private and result.hint else []
+        notes = self._shown(result.hits, limit)
+        for one in dict.fromkeys((*result.corrected, *result.did_you_mean)):
+            if self._may_know(one.instead):
+                done = "searched for" if one in result.corrected else "try"
+                hints.append(f'{done} "{one.instead}" instead of "{one.word}"')
+        if result.unquoted and notes:
+            hints.append("no note has the phrase; these have its words")
+        if result.arriving:
+            hints.append("notes are still arriving; ask again in a moment")
+        return {"notes": notes, "hint": "; ".join(hints)}
 
     def read(self, note: str) -> JsonObject:
         """Read a note by its id, address or exact title, with its comments."""

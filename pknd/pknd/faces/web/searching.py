@@ -14,6 +14,7 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
+from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import FACE, Face, field, go_to
@@ -97,6 +98,9 @@ async def _search(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     wanted = _wanted(request.query)
     is_live = request.query.get("part") == "list"
+    if link := ITEM_LINK.fullmatch(wanted.words.strip("<>")):
+        address = f"/items/{without_address(link[0])}{link[3] or ''}"
+        return face.page(request, "pasted_link.html", address=address) if is_live else go_to(address)
     now = face.now()
     since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
     near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
