@@ -61,17 +61,29 @@ class _Page(HTMLParser):
         self.text: list[str] = []
         self.note: int | None = None
         self._begin: int | None = None
+        self._embedded = 0
+        self._is_source = False
         self.feed(html)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         said = dict(attrs)
         self.ids.add(said.get("id"))
+        # Of an embedded note only the link to it counts.
+        self._embedded += tag == "div" and (self._embedded > 0 or said.get("class") == "embed")
+        is_source, self._is_source = self._is_source, said.get("class") == "source" and self._embedded == 1
+        if self._embedded and not is_source:
+            return
         if self._begin is None and (said.get("class") == "prose" or (tag == "article" and "dir" in said)):
             self._begin = len(self.addresses)
         if tag in ("a", "img", "audio", "video", "source") and (to := said.get("href") or said.get("src")):
             self.addresses.append(to)
 
+    def handle_endtag(self, tag: str) -> None:
+        self._embedded -= tag == "div" and self._embedded > 0
+
     def handle_data(self, data: str) -> None:
+        if self._embedded:
+            return
         if self.note is None and self._begin is not None and (word := _WORD.search(data)):
             self.note, self.text = int(word[1]), self.addresses[self._begin :]
 
@@ -126,7 +138,7 @@ def _count(
     for note, targets in wanted.items():
         found = Counter[Path | bytes]()
         for href in page(urls[note]).text if note in urls else ():
-            if not _ELSEWHERE.match(href):
+            if not _ELSEWHERE.match(href) and not href.startswith("/write?"):
                 url, anchor = urldefrag(urljoin(urls[note], href))
                 found[reached(url)] += not href.startswith("#")
                 count.anchors += bool(anchor)

@@ -160,7 +160,7 @@ async def test_titles_and_addresses_name_items(anna: Inside) -> None:
 
 
 async def test_another_site_can_only_open_a_tab(anna: Inside, browser: Browser) -> None:
-    item = (await write(anna, "Diary", to="private")).item
+    item = (await write(anna, "Diary", to="trusted")).item
     path = f"/items/{item}"
     status, page = await browser.get(path, **CLICK)
     assert status == 200 and "Diary" not in page and "refresh" not in page
@@ -173,7 +173,7 @@ async def test_another_site_can_only_open_a_tab(anna: Inside, browser: Browser) 
         other = Browser(session, browser.address)
         assert (await other.get(f"/open{path}"))[0] == 403
         assert f":41234{path}" in (await other.get(f"/open{path}", Cookie="pkn-41234=x"))[1]
-    assert "Only you can read" in (await browser.get(f"/search?q={quote(item_link(item))}"))[1]
+    assert "Copy link" in (await browser.get(f"/search?q={quote(item_link(item))}"))[1]
     assert "not on your machine" in (await browser.get("/items/bafyrei" + "a" * 52))[1]
     await anna.daemon.library.items.retract(item)
     assert "has deleted" in (await browser.get(path))[1]

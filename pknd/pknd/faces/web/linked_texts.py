@@ -22,8 +22,8 @@ from pknd.library.items.embeds import Embeds, Text
 from pknd.library.items.links import Links
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 
-_FETCH_SECONDS = 3.0
-"""For all embedded notes of a page."""
+_FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
+"""For all embedded notes of a page. Later ones stay links."""
 _IN_COMMENT = re.compile(
     r"`[^`\n]*`|!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
@@ -78,6 +78,8 @@ async def with_embeds(face: Face, text: Text, audience: str) -> Text:
 
     async def load(ref: str) -> Text | None:
         left = deadline - loop.time()
+        if left < -_RENDER_SECONDS:
+            return None
         try:
             note = await face.services.items.show(ref, fetch=left > 0, timeout_s=max(left, 0))
         except DomainError:

@@ -42,7 +42,11 @@ class Links:
 
     def item(self, href: str) -> str | None:
         """Return the id of the item that a link means."""
-        return _reference(href) if href.startswith(_SCHEME) else self._targets.get(link_key(href.strip()))
+        if not href.startswith(_SCHEME):
+            return self._targets.get(link_key(href.strip()))
+        named = href.removeprefix(_SCHEME).partition("#")[0]
+        # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
+        return named if named in self._linked else _ID_START + named.removeprefix(_ID_START)
 
     def find(self, href: str) -> str | None:
         """Return the address of that item in the page."""
@@ -116,8 +120,3 @@ def player_of(media_type: str | None) -> str | None:
     """Name the HTML element that plays a content."""
     kind = "audio" if media_type == "application/ogg" else (media_type or "").partition("/")[0]
     return kind if kind in ("audio", "video") else None
-
-
-def _reference(href: str) -> str:
-    # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
-    return _ID_START + href.removeprefix(_SCHEME).partition("#")[0].removeprefix(_ID_START)
