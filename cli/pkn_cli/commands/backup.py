@@ -59,6 +59,11 @@ def backup(
     if is_terminal(sys.stdout):
         saved = f"{count(int(done['items']), 'item')} of yours saved"
         app.say(f"{saved}, {size(int(done['bytes']))}: {harmless(done['file'])}")
+    if done["words_unseen"]:
+        app.note(
+            "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "
+            f"write them down: {app.typed('identity recovery-words')}"
+        )
     if done["lost"]:
         app.note(
             f"pkn: {count(int(done['lost']), 'item')} saved without the content: its file was changed "

@@ -21,8 +21,7 @@ def web(app: App, off: str | None, no_browser: bool) -> None:
 
     Only this machine can open the page. Your daemon remembers the browser, so a bookmark keeps working.
 
-    pkn web off closes the page and forgets all browsers. pkn config set web true serves the page whenever
-    your daemon runs.
+    From now on your daemon serves the page whenever it runs. pkn web off closes it and forgets all browsers.
     """
     address = app.answer(CLOSE_BROWSER if off else OPEN_BROWSER).url
     if address is None:

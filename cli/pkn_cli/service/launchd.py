@@ -26,9 +26,7 @@ class Launchd:
         self.file.write_bytes(agent(self._label, command, errors))
 
     def remove(self) -> None:
-        # It is not loaded if the user has not logged in since, and has not started it.
-        with suppress(Failure):
-            call("launchctl", "bootout", f"{self._domain}/{self._label}")
+        # The agent stays loaded until the user logs out: unloading would stop the daemon and its page.
         self.file.unlink()
 
     def start(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
 from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
@@ -51,6 +52,8 @@ class FacesWing:
         report.add_check(network.port_mapper.alerts)
 
     async def start(self) -> None:
-        """Serve the page from the start, if the settings or a served feed ask for it."""
-        if self._config.config.web or bool(await self._env.store.read(served_feeds)):
+        """Serve the page from the start, if it was opened before, or the settings or a feed ask for it."""
+        is_unset = (await self._config.setting("web")).source is SettingSource.DEFAULT
+        is_wanted = await self.browser.was_opened() if is_unset else self._config.config.web
+        if is_wanted or bool(await self._env.store.read(served_feeds)):
             await self.browser.start()

@@ -1,4 +1,4 @@
-"""The page of this machine: how it is, what it holds, machines around it, settings."""
+"""The page Settings, with the state of this machine and of those around it."""
 
 from __future__ import annotations
 
@@ -10,15 +10,27 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.login import run_service
 from pknd.faces.web.words import speaker
 
 _SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach")
 _SWITCHES = ("mdns",)
-_OPEN_ENDED = ("max_disk",)
+_OPEN_ENDED = ("max_disk", "backup_folder")
+# The limits keep the address within the 8 KiB of a request line.
+_BOOKMARKLET = (
+    "javascript:void(open('http://HOST/bookmarks?'+new URLSearchParams({url:location.href,"
+    "title:document.title.slice(0,150),note:String(getSelection()).slice(0,500)}),'_blank','noopener'))"
+)
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/machine", _show), web.post("/machine", _change)]
+    return [
+        web.get("/machine", _show),
+        web.get("/settings", _show),
+        web.post("/machine", _change),
+        web.post("/machine/login", _login),
+        web.post("/machine/nightly", _nightly),
+    ]
 
 
 async def _show(
@@ -52,6 +64,10 @@ async def _show(
     }
     values |= {"name": status.name} | (typed or {})
     circles = {values["default_audience"], *(one.name for one in await face.circles())}
+    try:
+        at_login, no_login = await run_service(status.home, "show"), ""
+    except DomainError as error:
+        at_login, no_login = False, error.message
     return face.page(
         request,
         "machine.html",
@@ -62,6 +78,10 @@ async def _show(
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
         trouble=trouble,
+        at_login=at_login,
+        no_login=no_login,
+        words_unseen=await services.identity.words_unseen(),
+        bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
 
 
@@ -79,3 +99,23 @@ async def _change(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return await _show(request, trouble=error.message, typed=wanted)
     return go_to("/machine")
+
+
+async def _login(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    is_on = field(await face.form(request), "login") == "on"
+    try:
+        await run_service((await face.services.status.status()).home, "install" if is_on else "remove")
+    except DomainError as error:
+        return await _show(request, trouble=error.message)
+    return go_to("/machine#login")
+
+
+async def _nightly(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    folder, config = field(await face.form(request), "backup_folder").strip(), face.services.config
+    try:
+        await (config.set("backup_folder", folder) if folder else config.unset("backup_folder"))
+    except DomainError as error:
+        return await _show(request, trouble=error.message, typed={"backup_folder": folder})
+    return go_to("/machine#backup")

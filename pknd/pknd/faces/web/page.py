@@ -49,6 +49,10 @@ class WebPage:
         face = await self.start()
         return f"http://{HOST}:{face.port}/enter/{face.gate.invite()}"
 
+    async def was_opened(self) -> bool:
+        """Tell whether browsers may have a bookmark that lets them in."""
+        return await self._env.store.read(lambda db: get_setting(db, _SECRET)) is not None
+
     async def site(self) -> str:
         """Serve the page, and return where it begins; feeds for other programs lie there, too."""
         return f"http://{HOST}:{(await self.start()).port}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -15,6 +16,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
 from pknd.storage.keys.words import fingerprint, recovery_words
+from pknd.storage.keys.words_shown import are_words_unseen, note_words_shown
 from pknd.storage.store.records.lookup import current
 
 
@@ -55,7 +57,13 @@ class Identity:
         seed = await asyncio.to_thread(read_author_seed, self._folder)
         if seed is None:
             raise _removed()
+        # A full disk must not withhold the words. It only leaves the reminder on.
+        with suppress(OSError):
+            await asyncio.to_thread(note_words_shown, self._env.home)
         return recovery_words(seed)
+
+    async def words_unseen(self) -> bool:
+        return await asyncio.to_thread(are_words_unseen, self._env.home, self._folder)
 
     async def remove_author_secret(self) -> None:
         if not await self.secret_on_disk():

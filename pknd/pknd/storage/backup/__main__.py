@@ -27,7 +27,13 @@ from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
 from pknd.storage.backup.restore import restore
 from pknd.storage.backup.rotation import add_backup
 from pknd.storage.home import Home, open_home
-from pknd.storage.keys.secrets import known_author, remove_backup_passphrase, write_backup_passphrase
+from pknd.storage.keys.secrets import (
+    known_author,
+    read_backup_passphrase,
+    remove_backup_passphrase,
+    write_backup_passphrase,
+)
+from pknd.storage.keys.words_shown import are_words_unseen
 from pknd.storage.store.engine.lock import HomeLock
 
 _PROGRESS_EVERY_S = 0.2
@@ -60,7 +66,9 @@ def main() -> int:
                 random_bytes=os.urandom,
                 progress=_Progress(),
             )
-            _say("result", asdict(made))
+            keys = Home(folder).keys
+            is_locked = are_words_unseen(folder, keys) and read_backup_passphrase(keys) is None
+            _say("result", asdict(made) | {"words_unseen": is_locked})
         else:
             _say("result", {"passphrase": _set_passphrase(Home(folder))})
     except (DomainError, OSError, sqlite3.Error) as error:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 import sqlite3
-import sys
 from datetime import datetime, timedelta
 from typing import Any
 
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
-from pknd.base.programs import output_of
+from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.storage.backup.completeness import lacking_alerts
+from pknd.storage.backup.program import run_backup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
@@ -64,24 +64,16 @@ class NightlyBackups:
         state, now = await self.state(), self._env.now()
         if state is None or (state.made is not None and last_night(now) <= state.made <= now):
             return None
-        done = await self._made(state.folder)
-        if "error" in done:
-            problem = "; ".join(filter(None, (done["error"]["message"], done["error"]["hint"])))
+        try:
+            done = await run_backup("add", self._env.home, state.folder)
+        except DomainError as error:
+            problem = "; ".join(filter(None, (error.message, error.hint)))
             log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=problem)
             return problem
         value = json.dumps({"folder": state.folder, "made": now}).encode()
         await self._env.store.write(lambda db: put_setting(db, _LAST, value))
-        log.event("backup.made", file=done["result"]["file"], bytes=done["result"]["bytes"])
+        log.event("backup.made", file=done["file"], bytes=done["bytes"])
         return None
-
-    async def _made(self, folder: str) -> dict[str, Any]:
-        """Run the program of `pkn backup`. A folder on a network that hangs then holds up nothing here."""
-        program = (sys.executable, "-P", "-m", "pknd.storage.backup")
-        output = await output_of(*program, "add", "--home", str(self._env.home), "--file", folder)
-        done: dict[str, Any] = json.loads(output.splitlines()[-1]) if output else {}
-        if "result" not in done and "error" not in done:
-            return {"error": {"message": "the backup ended before it was done", "hint": ""}}
-        return done
 
 
 def last_night(now: int) -> int:

@@ -303,7 +303,8 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "web = true",
-        "Serve the page in the browser whenever the daemon runs.",
+        "Serve the page in the browser whenever the daemon runs. Left at its default, pkn does so once "
+        "the page has been opened.",
         needs_restart=True,
     ),
     "feed_hours": SettingRule(

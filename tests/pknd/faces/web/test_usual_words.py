@@ -18,7 +18,7 @@ JARGON = re.compile(
     re.IGNORECASE,
 )
 COMMAND = re.compile(r"<code>pkn ([a-z]+)")
-TERMINAL_ONLY = {"web", "up", "restore", "device", "import", "identity"}
+TERMINAL_ONLY = {"web", "up", "device", "import"}
 TEMPLATES = sorted(Path(web.__file__).with_name("templates").rglob("*.html"))
 
 

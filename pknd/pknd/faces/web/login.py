@@ -1,0 +1,29 @@
+"""Start at login. The command knows the system's service managers, so the page runs it."""
+
+from __future__ import annotations
+
+import json
+import sys
+from typing import Literal
+
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
+from pknd.base.programs import output_of
+
+
+async def run_service(home: str, act: Literal["show", "install", "remove"]) -> bool:
+    """Run an act of the command `service`, and return whether the service is installed.
+
+    Raises:
+        DomainError: the system has no service manager, or it refused.
+    """
+    command = (sys.executable, "-P", "-m", "pkn_cli", "--home", home, "service", act, "--json")
+    output = (await output_of(*command, with_errors=True)).decode("utf-8", "replace")
+    try:
+        # The interpreter may print warnings around it.
+        said = json.JSONDecoder().raw_decode(output, output.index("{"))[0]
+    except ValueError:
+        said = {"error": {"message": "the command gave no answer"}}
+    if "error" in said:
+        raise DomainError(ErrorCode.CONFLICT, f"start at login is not available: {said['error']['message']}")
+    return bool(said["installed"])

@@ -1,0 +1,104 @@
+"""Recovery words, and downloads of a backup and of an export."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import tempfile
+import zipfile
+from collections.abc import AsyncIterator
+from contextlib import aclosing, asynccontextmanager
+from datetime import datetime
+from pathlib import Path
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.exporting import ExportRequest, ExportSummary
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.storage.backup.completeness import incomplete_name
+from pknd.storage.backup.program import run_backup
+from pknd.storage.store.engine.backups import snapshot_prefix
+
+_SENT_BYTES = 1024 * 1024
+
+
+def routes() -> list[web.RouteDef]:
+    # All are forms: no link or picture in a text can ask for them.
+    return [
+        web.post("/machine/words", _words),
+        web.post("/machine/backup", _backup),
+        web.post("/machine/export", _export),
+    ]
+
+
+async def _words(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields, identity = await face.form(request), face.services.identity
+    words, typed = (await identity.recovery_words()).split(), field(fields, "words").lower()
+    if "words" not in fields:
+        return face.page(request, "recovery.html", recovery=words)
+    if "".join(char if char.isalpha() else " " for char in typed).split() != words:
+        return face.page(request, "recovery.html", status=422, recovery=words, is_wrong=True)
+    await identity.remove_author_secret()
+    return go_to("/machine#recovery")
+
+
+async def _backup(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    async with _scratch(face) as folder:
+        file = folder / f"pkn-{_today(face)}.backup"
+        made = await run_backup("make", folder.parent, file)
+        return await _send(request, file, (incomplete_name(file) if made["lacking"] else file).name)
+
+
+async def _export(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    everybody = bool(field(await face.form(request), "everybody"))
+    async with _scratch(face) as folder:
+        notes = folder / f"pkn-notes-{_today(face)}"
+        async with aclosing(face.services.exports.markdown(ExportRequest(str(notes), everybody))) as steps:
+            [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
+        if not summary.items:
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet")
+        file = await asyncio.to_thread(_zipped, notes, summary)
+        return await _send(request, file, (incomplete_name(file) if summary.missing else file).name)
+
+
+def _zipped(folder: Path, summary: ExportSummary) -> Path:
+    file = folder.with_suffix(".zip")
+    with zipfile.ZipFile(
+        file, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False
+    ) as archive:
+        for path in sorted(folder.rglob("*")):
+            archive.write(path, path.relative_to(folder.parent).as_posix())
+        if summary.missing:
+            archive.writestr("MISSING.txt", "".join(f"{one.path}: {one.note}\n" for one in summary.missing))
+    return file
+
+
+@asynccontextmanager
+async def _scratch(face: Face) -> AsyncIterator[Path]:
+    """Make a folder in the home. By its name the store deletes it if the daemon is killed."""
+    home = (await face.services.status.status()).home
+    folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), home)
+    try:
+        yield Path(folder)
+    finally:
+        await asyncio.to_thread(shutil.rmtree, folder)
+
+
+async def _send(request: web.Request, path: Path, name: str) -> web.StreamResponse:
+    response = web.StreamResponse(headers={"Content-Disposition": f'attachment; filename="{name}"'})
+    response.content_length = (await asyncio.to_thread(path.stat)).st_size
+    await response.prepare(request)
+    with await asyncio.to_thread(lambda: path.open("rb")) as file:
+        while part := await asyncio.to_thread(file.read, _SENT_BYTES):
+            await response.write(part)
+    return response
+
+
+def _today(face: Face) -> str:
+    return datetime.fromtimestamp(face.now() / 1000).date().isoformat()

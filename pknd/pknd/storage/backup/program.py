@@ -1,0 +1,23 @@
+"""The program of `pkn backup` as a child of the daemon. A drive that hangs then holds up nothing else."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+from pknd.base.errors import DomainError
+from pknd.base.programs import output_of
+
+
+async def run_backup(act: str, home: Path, file: Path | str) -> dict[str, Any]:
+    """Run one act, and return its result. Raises DomainError."""
+    program = (sys.executable, "-P", "-m", "pknd.storage.backup")
+    output = await output_of(*program, act, "--home", str(home), "--file", str(file))
+    done: dict[str, dict[str, Any]] = json.loads(output.splitlines()[-1]) if output else {}
+    if error := done.get("error"):
+        raise DomainError(error["code"], error["message"], error["hint"])
+    if "result" not in done:
+        raise DomainError("cut-off", "the backup ended before it was done")
+    return done["result"]
