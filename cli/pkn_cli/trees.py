@@ -16,7 +16,15 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import accent, bold, clip, columns
 from pkn_cli.work import run_work
-from pkn_protocol.control.collections import MOVE, TREE, MoveRequest, MoveSummary, TreeEntry, TreeFolder, TreeRequest
+from pkn_protocol.control.collections import (
+    MOVE,
+    TREE,
+    MoveRequest,
+    MoveSummary,
+    TreeEntry,
+    TreeFolder,
+    TreeRequest,
+)
 
 _LEAST_TITLE_COLUMNS = 10
 

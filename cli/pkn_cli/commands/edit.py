@@ -16,11 +16,13 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
+from pkn_cli.readers import change_readers
 from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 
 
@@ -32,6 +34,7 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a notes.md",
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit h2kq7xmv3a@3",
+        "pkn edit h2kq7xmv3a --to team",
         "pkn edit hr/ --folder people --circle team",
         "pkn edit h2kq7xmv3a --suggest",
     ],
@@ -51,6 +54,9 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
+@options.audience("New readers of your own item.")
+@click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
+@options.yes("With --to: do it without asking, also for more readers.")
 def edit(
     app: App,
     item: str,
@@ -64,6 +70,9 @@ def edit(
     kind: str | None,
     suggest: bool,
     message: str,
+    audience: str | None,
+    keep: bool,
+    yes: bool,
 ) -> None:
     """Edit an item or a comment.
 
@@ -74,11 +83,24 @@ def edit(
     friend's page for trusted shows once their machine has taken it in. Your version of a public page is
     shown to people who have you within their horizon of trust.
 
-    The title stays, unless you give --title or the new text states another one. The file name and the readers
-    always stay. The source file of an imported item does not change: its next import replaces your
+    The title stays, unless you give --title or the new text states another one. The file name
+    always stays. The source file of an imported item does not change: its next import replaces your
     edit of a note, and is merged with edits of a page.
     Old versions stay readable until you drop them with pkn history --drop-old.
+
+    --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
+    leads there. You first read what happens to old versions and comments; neither gets more readers.
     """
+    if keep and audience is None:
+        raise click.UsageError("--keep needs --to", click.get_current_context())
+    if audience is not None:
+        if source or title or tags or no_tags or lang or suggest or message:
+            raise click.UsageError(
+                "--to goes only with --kind and --folder: edit the item first", click.get_current_context()
+            )
+        new_kind = None if kind is None else Kind(kind)
+        change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes))
+        return
     if message and not suggest:
         raise click.UsageError("--message needs --suggest", click.get_current_context())
     if tags and no_tags:

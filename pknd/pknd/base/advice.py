@@ -31,6 +31,7 @@ WORDS: Mapping[Step, str] = {
     Step.RETRACT_ITEM: "`pkn retract {item}` takes it back",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
+    Step.CHANGE_READERS: "`pkn edit {item} --to AUDIENCE` changes who reads it",
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
     Step.EDIT_AS_FILE: "`pkn edit {item} --kind file FILE` replaces the text with the file",

@@ -304,6 +304,10 @@ class ItemDetail:
     """The user owns it, and decides on suggestions."""
     friends_edit: bool = False
     """It is a page for `trusted` that takes its readers' edits."""
+    moved_to: str | None = None
+    """The item that has taken its place."""
+    earlier: tuple[str, ...] = ()
+    """The last versions of the items whose place it took. Old versions and comments are there."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,6 +29,7 @@ class Step(StrEnum):
     RETRACT_ITEM = "retract-item"  # take back `item` with all its versions
     PUBLISH_ANYWAY = "publish-anyway"  # share a text with a key or password, or keep it private
     CHOOSE_READERS = "choose-readers"  # publish it again, and name its audience
+    CHANGE_READERS = "change-readers"  # give the own `item` other readers
     CONFIRM = "confirm"  # do it again, and say yes to the consequence
     CONFIRM_READERS = "confirm-readers"  # do it again, and say yes to more readers
     EDIT_AS_FILE = "edit-as-file"  # let a file take the place of the text of `item`

@@ -72,8 +72,8 @@ class IgnoredFile:
 
 @dataclass(frozen=True, slots=True)
 class LeftItem:
-    """An item that stays as it is, for `audience`, though its file became one for `now`: an item's audience
-    cannot change. `id` is the item's. Items that more people have than `now` are told until they are
+    """The earlier item of a file. It is for `audience`, though its file became one for `now`.
+    `id` is the item's. Items that more people have than `now` are told until they are
     retracted; `now` is `nobody` for a secret that an import leaves out. `widened`: the file's new item has
     readers that this one lacks. `too_wide`: this item has readers that the file no longer allows; older
     daemons do not say."""
@@ -84,6 +84,8 @@ class LeftItem:
     now: str
     widened: bool = False
     too_wide: bool | None = None
+    moves: bool | None = None
+    """It ends with a notice, and its id leads to the new item. Older daemons do not say."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,6 +186,8 @@ class RetractRequest:
     dry_run: bool = False
     archive: bool = False
     """Archive the pages of circles that others wrote on, in place of retracting them."""
+    moved: bool = False
+    """Keep the old versions and comments of items that have a new item, in private notes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,7 +34,10 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
 
     async def handle(request: web.Request) -> web.StreamResponse:
         face, ref = request.app[FACE], request.match_info["item"]
-        part = await act(face, ref, await face.form(request))
+        fields = await face.form(request)
+        # The form has promised the readers of the item that it names.
+        await face.services.pages.readers.check_unmoved(ref)
+        part = await act(face, ref, fields)
         return go_to(f"/items/{ref}#{part}")
 
     return handle

@@ -49,7 +49,7 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
         raise DomainError(
             ErrorCode.CONFLICT,
             "an edit cannot change the audience of an item",
-            "retract it, and publish it again for the other audience",
+            NextStep(Step.CHANGE_READERS, {"item": cid_text(held.record.item_id)}),
         )
     was_text = item.payload is None or is_text(item.payload)
     if was_text and captured.text is None and request.kind is None:
@@ -129,10 +129,9 @@ def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
         )
     data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
     media_type = payload.type if payload is not None else "text/plain"
-    text = data.decode("utf-8", errors="replace") if media_type.startswith("text/") else None
-    if (shared := text) is not None:
-        text = store.read_now(lambda db: own_text(db, files, held, shared, me))
-        data = data if text == shared else text.encode()
+    shared = data.decode("utf-8", errors="replace")
+    text = store.read_now(lambda db: own_text(db, files, held, shared, me))
+    data = data if text == shared else text.encode()
     return Captured(
         kind=ItemKind(held.record.kind),
         title=item.title,
@@ -141,5 +140,5 @@ def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
         data=data if payload is not None else None,
         size=len(data),
         name=item.name,
-        links=links_of(without_comments(text or "", media_type)),
+        links=links_of(without_comments(text, media_type)),
     )

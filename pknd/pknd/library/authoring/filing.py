@@ -65,7 +65,9 @@ async def _moved(store: Store, publisher: Publisher, found: Sequence[Held], head
             record.audience or PUBLIC,
             record.item_id,
             replaced_by(found, [record.id]),
-            source=next((one.file for one in sources_of(db, record.item_id) if one.record == record.id), None),
+            source=next(
+                (one.file for one in sources_of(db, record.item_id) if one.record == record.id), None
+            ),
             expires=record.expires,
             path=path,
         )

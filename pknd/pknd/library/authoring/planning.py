@@ -37,6 +37,7 @@ from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.lasting import lasting_fields, lineage
 from pknd.storage.store.records.lookup import get, versions
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
@@ -174,6 +175,11 @@ def next_version(
 ) -> tuple[Draft, str | None]:
     """The draft of a plan, without its links, and what there is to say of it."""
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
+    if plan.left is not None and plan.source is not None:
+        left = get(db, plan.source.record)
+        if left is not None and left.record.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
+            captured = replace(captured, kind=ItemKind.PAGE)
+        return replace(draft, captured=captured, was=lineage(db, plan.source.item)), None
     newest = None if plan.before is None else get(db, plan.before)
     if plan.source is None or newest is None:
         return draft, None
@@ -217,8 +223,9 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
     """Name the versions that a file's next one replaces, if edits are to stay current beside it."""
-    if (dropped := dropped_versions(db, source.item)) and (came := get(db, source.record)) is not None:
-        # The source then names the version that was kept, which may have edits that the file lacks.
+    dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
+    if dropped and (came := get(db, source.record)) is not None:
+        # The source then names the version that was kept or moved, which may have edits that the file lacks.
         stored = stored_text(db, files, came.record)
         if stored is not None and digest_of_content(stored.data or b"") != source.file.content:
             return (min(dropped),)

@@ -57,6 +57,7 @@ from pknd.storage.store.contents.copied_files import put_copy, write_copy
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.lasting import Lasting, lasting_fields
+from pknd.storage.store.records.moves import MOVED
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
@@ -105,6 +106,8 @@ class Draft:
     editors: str | None = None
     is_by_others: bool = False
     """Other people wrote some of it, so its new links must not find the user's files."""
+    is_notice: bool = False
+    """It is the last version of an item that has moved."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Return the content for the audience, and the comments that stay home; as `for_others`."""
@@ -242,7 +245,7 @@ class Publisher:
             draft.replaces,
             captured.dated,
             draft.expires,
-            extra={ATTACHED: True} if draft.is_attached else None,
+            extra={ATTACHED: True} if draft.is_attached else {MOVED: True} if draft.is_notice else None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 

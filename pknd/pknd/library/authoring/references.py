@@ -134,6 +134,11 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     ).fetchall()
     if not found and (later := _without_first(db, low, high)) is not None:
         return later if number is None else _numbered(db, later, number)
+    if not found and retracted and (new := moved_within(db, low, high)) is not None:
+        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+        raise DomainError(
+            ErrorCode.RETRACTED, f"{typed!r} was retracted, and a new item took its place", step
+        )
     if not found and retracted:
         raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was retracted by its author")
     if not found:

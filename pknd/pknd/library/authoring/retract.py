@@ -31,6 +31,8 @@ from pknd.library.authoring.archive import archived_version, is_joint_page
 from pknd.library.authoring.attachments import Attachment, attachments_of
 from pknd.library.authoring.carry_over import stored_text
 from pknd.library.authoring.fingerprints import fingerprint
+from pknd.library.authoring.kept_history import history_drafts
+from pknd.library.authoring.moved_items import notices_before, restored_draft
 from pknd.library.authoring.narrowing import narrow
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.publisher import Publisher
@@ -41,7 +43,9 @@ from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.moves import return_files
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
@@ -80,9 +84,11 @@ class Retracting:
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
         if archive:
             [planned] = await self._sparing([planned])
-        attachments = await self._attachments([planned])
-        former = await self._former_readers([planned])
+        earlier = await self._earlier([planned], archive=archive)
+        attachments = await self._attachments([planned, *earlier])
+        former = await self._former_readers([planned, *earlier])
         followed = tuple([await self._follow(one) for one in attachments])
+        await asyncio.gather(*map(self._retract, earlier))
         done = await self._retract(planned)
         await self._env.store.erase_traces()
         return Retracted(
@@ -104,6 +110,8 @@ class Retracting:
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
         if request.archive:
             planned = await self._sparing(planned)
+        if not (request.last_import or request.moved):
+            planned += await self._earlier(planned, archive=request.archive)
         attachments = await self._attachments(planned)
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
@@ -124,6 +132,9 @@ class Retracting:
             return
         done: list[RetractedItem] = []
         yield Progress(0, len(planned))
+        for one in planned if request.moved or request.last_import else ():
+            if not one.archive:
+                await (self._keep_history(one.item) if request.moved else self._undo_move(one.item))
         followed = []
         # They come first: once a note is gone, a second call would not find them.
         for attachment in attachments:
@@ -135,6 +146,36 @@ class Retracting:
         if done:
             await self._env.store.erase_traces()
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
+
+    async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
+        """Plan the earlier items of moved ones, since their old versions are there."""
+        view, named = self._people.view, {one.item for one in planned}
+        return await self._env.store.read(
+            lambda db: [
+                _planned(db, notice)
+                for one in planned
+                if not one.archive
+                for notice in notices_before(db, one.item)
+                if notice.record.author == view.me
+                and notice.record.item_id not in named
+                and not (archive and is_joint_page(db, view, notice.record.item_id))
+            ]
+        )
+
+    async def _keep_history(self, item: Cid) -> None:
+        store, view, now = self._env.store, self._people.view, self._env.now()
+        if drafts := await store.read(lambda db: history_drafts(db, store.files, item, view, now)):
+            await self._publisher.publish(drafts)
+
+    async def _undo_move(self, item: Cid) -> None:
+        """Bring back the item whose place an imported one took."""
+        store = self._env.store
+        notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
+        for notice in notices:
+            if notice.record.item_id in was[:1]:
+                draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)
+                [made] = await self._publisher.publish([draft])
+                await store.write(partial(return_files, item=item, version=made.record))
 
     async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
         """Mark the pages to archive."""
@@ -241,6 +282,7 @@ class Retracting:
                 NextStep(Step.RETRACT_ITEM, {"item": whole}),
             )
         check_certain(db, ref)
+        # There is no undo, so an old id means the old item.
         held = find_record(db, ref, follow=False)
         if held.record.kind not in ABOUT_KINDS:
             return _own_version(db, held, self._env.keys.author)

@@ -21,6 +21,7 @@ from pknd.library.authoring.references import find_item, version_numbers
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.moves import moved_to
 from pknd.storage.store.records.owners import owner_of
 
 
@@ -41,6 +42,10 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         DomainError: there is no such version, it is current already, or the user may not continue it.
     """
     held = find_item(db, ref)
+    if not request.restore and (new := moved_to(db, held.record.item_id)) is not None:
+        raise DomainError(
+            ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+        )
     item = check_may_continue(db, held, me)
     found = versions(db, held.record.item_id)
     heads = [one.record.id for one in found if one.head]

@@ -19,6 +19,7 @@ from pknd.library.authoring.archive import is_joint_page
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.link_tables import missing_in
 from pknd.library.authoring.link_titles import linking_by_name
+from pknd.library.authoring.moved_items import notices_before
 from pknd.library.items.cuttings import cuttings_of, origin_of
 from pknd.library.items.links import links_in
 from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
@@ -30,6 +31,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, versions
+from pknd.storage.store.records.moves import moved_to
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.feeds import enclosures_of
 from pknd.storage.store.sources.web_pages import page_text
@@ -119,6 +121,8 @@ def detail_of(
         from_feed=is_feed_entry(db, held),
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=cuttings,
+        moved_to=cid_text(new) if (new := moved_to(db, record.item_id)) else None,
+        earlier=tuple(cid_text(one.record.id) for one in notices_before(db, record.item_id)),
         joint=is_joint_page(db, view, record.item_id),
         cut_from=origin_of(db, item, view),
         lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,

@@ -42,8 +42,8 @@ class Links:
 
     def item(self, href: str) -> str | None:
         """Return the id of the item that a link means."""
-        if not href.startswith(_SCHEME):
-            return self._targets.get(link_key(href.strip()))
+        if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
+            return found
         named = href.removeprefix(_SCHEME).partition("#")[0]
         # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
         return named if named in self._linked else _ID_START + named.removeprefix(_ID_START)

@@ -19,6 +19,7 @@ from pkn_protocol.records.model import Item, Unknown
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.comments import HTML, MARKDOWN, comment_spans
+from pknd.library.authoring.moved_items import notices_before
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import check_certain, find_item, version_numbers
 from pknd.library.items.service import Items
@@ -55,6 +56,19 @@ class OldVersions:
         if await store.read(partial(self._shares_comments, held=head)) if is_own else old:
             await self._items.edit(item, EditRequest(base=cid_text(head.record.id)))
             head, old, others = await store.read(partial(self._plan, ref=item))
+        await self._write_drops(head, old)
+        for notice in await store.read(lambda db: notices_before(db, head.record.item_id)):
+            found = await store.read(partial(versions, item=notice.record.item_id))
+            own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
+            await self._write_drops(notice, own)
+            old += own
+        await store.erase_traces()
+        notes = [_COPIES] if old and head.record.audience != PRIVATE else []
+        if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
+            notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
+        return Dropped(item, len(old), tuple(notes))
+
+    async def _write_drops(self, head: Held, old: list[Cid]) -> None:
         for named in in_drops(old):
             await self._publisher.write_record(
                 DROP,
@@ -64,11 +78,6 @@ class OldVersions:
                 replaces=named,
                 extra={"about": CidLink(head.record.id)},
             )
-        await store.erase_traces()
-        notes = [_COPIES] if old and head.record.audience != PRIVATE else []
-        if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
-            notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
-        return Dropped(item, len(old), tuple(notes))
 
     async def alerts(self) -> list[Alert]:
         """Name the user's items whose readers got hidden comments from an earlier program."""

@@ -35,6 +35,7 @@ from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.items.accepting import Accepting
 from pknd.library.items.history import version_of
 from pknd.library.items.old_versions import OldVersions
+from pknd.library.items.readers import ItemReaders
 from pknd.library.items.service import Items
 from pknd.library.items.texts import MissingText, VersionTexts, check_marks, compared, known_text
 from pknd.social.trust.audiences import find_audience
@@ -60,6 +61,7 @@ class Pages:
         self._items = items
         self._people = people
         self._config = config
+        self.readers = ItemReaders(env, publisher, items)
         self.old_versions = OldVersions(env, publisher, items)
         self.accepting = Accepting(env, publisher, items)
 

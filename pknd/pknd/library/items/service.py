@@ -144,7 +144,7 @@ class Items:
         else:
             await publisher.write([made])
         await self._note_standalone(request, made.record)
-        place = await asyncio.to_thread(self._note_on_place, made.draft)
+        place = await asyncio.to_thread(self.note_on_place, made.draft)
         # A conflict is among the notes on any new version.
         if made.draft.item is not None and made.draft.source is not None:
             said = await merge_with_edits(self._env, publisher, made.record.id)
@@ -336,7 +336,7 @@ class Items:
 
         return await self._env.store.read(work)
 
-    def _note_on_place(self, draft: Draft) -> tuple[str, ...]:
+    def note_on_place(self, draft: Draft) -> tuple[str, ...]:
         if draft.audience == PRIVATE or draft.traces or self._publisher.keep_metadata:
             return ()
         return (_PLACE,) if keeps_place(draft.captured) else ()

@@ -41,6 +41,7 @@ from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
+from pknd.transfer.importing.left_behind import leave_notices, moving_files
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
 from pknd.transfer.importing.placing import Placer, Placing
@@ -176,6 +177,7 @@ class Importer:
             pages=request.pages,
         )
         done, linked = writer.done, 0
+        moving = await self._env.store.read(lambda db: moving_files(db, planned.new, people))
         if not request.dry_run:
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
@@ -191,6 +193,10 @@ class Importer:
                 linked += step.linked
                 done.notes += [_not_linked(path, error) for path, error in step.failed]
                 yield Progress(step.seen, len(late), "links")
+            moving = {} if done.is_volume_full else moving
+            moved = [(planned.new[number], old) for number, old in moving.items() if number in done.stored]
+            async for progress in leave_notices(self._env.store, self._publisher, moved):
+                yield progress
         gone, more = await asyncio.to_thread(
             gone_from,
             self._env,
@@ -215,7 +221,11 @@ class Importer:
                 *planned.placing.notes,
                 *await self._env.store.read(lambda db: list(dead_links(db, people, survey, new))),
             ),
-            tuple(left_for(left, people) for number, left in planned.left.items() if number in new),
+            tuple(
+                left_for(left, people, moves=number in moving)
+                for number, left in planned.left.items()
+                if number in new
+            ),
             linked,
             tuple(gone),
             _files(new, people) if request.dry_run else (),

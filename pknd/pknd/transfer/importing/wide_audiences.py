@@ -10,11 +10,13 @@ from pathlib import Path
 from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.formats.capture.files import shown
+from pknd.library.authoring.moved_items import loses_readers
 from pknd.library.authoring.places import canonical
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.moves import has_head
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 
@@ -22,7 +24,7 @@ _NOBODY = "nobody"
 """The audience of a secret that an import leaves out."""
 
 
-def left_for(left: LeftItem, people: PeopleView) -> LeftItem:
+def left_for(left: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
     """Name the audiences as the user can type them, and compare them."""
     now = PRIVATE if left.now == _NOBODY else left.now
     return replace(
@@ -30,7 +32,8 @@ def left_for(left: LeftItem, people: PeopleView) -> LeftItem:
         audience=audience_label(people, left.audience),
         now=audience_label(people, left.now),
         widened=widens(left.audience, now, people),
-        too_wide=widens(now, left.audience, people),
+        too_wide=not moves and widens(now, left.audience, people),
+        moves=moves,
     )
 
 
@@ -51,8 +54,12 @@ def _left_before(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iter
     for item, path in left_below(db, root):
         source = source_at(db, path)
         was, now = _audience(db, item), None if source is None else _audience(db, source.item)
-        if was is not None and now is not None and widens(now, was, people):
+        if was is not None and now is not None and _is_too_wide(db, item, was, now, people):
             yield LeftItem(shown(path), cid_text(item), was, now)
+
+
+def _is_too_wide(db: sqlite3.Connection, item: Cid, was: str, now: str, people: PeopleView) -> bool:
+    return widens(now, was, people) if has_head(db, item) else loses_readers(was, now, people)
 
 
 def _secrets(db: sqlite3.Connection, ignored: Iterable[IgnoredFile]) -> Iterator[LeftItem]:

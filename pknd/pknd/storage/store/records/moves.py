@@ -96,6 +96,14 @@ def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
         )
 
 
+def return_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
+    """Give an item's files back to a version of the earlier item. They count as changed."""
+    db.execute(
+        "UPDATE source SET item = ?, record = ?, digest = x'' WHERE item = ?",
+        (version.item_id, version.id, item),
+    )
+
+
 def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
     """Find the one author whose `was` counts for an item."""
     proven = db.execute(

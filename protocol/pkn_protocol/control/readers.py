@@ -1,0 +1,36 @@
+"""Shapes for giving an own item other readers."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.control.items import Published
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.routes import Route
+
+
+@dataclass(frozen=True, slots=True)
+class ReadersRequest:
+    """A new item for `audience` takes the place of the item. With `keep` it is a copy, and the item stays.
+    `kind` and `folder` are those of the new item. More readers, and deleting old versions or comments, need
+    `confirmed`."""
+
+    audience: str
+    kind: Kind | None = None
+    folder: str | None = None
+    keep: bool = False
+    dry_run: bool = False
+    confirmed: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ReadersChanged:
+    """`plan` says in sentences what happens. `published` is null after a dry run."""
+
+    plan: tuple[str, ...]
+    published: Published | None = None
+
+
+CHANGE_READERS = Route(
+    "POST /v1/items/{item}/readers", ReadersRequest, ReadersChanged, "Change the readers", slow=True
+)

@@ -1,0 +1,187 @@
+"""Other readers for an own item: what they get, what the old readers keep, and where links lead."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import ImportRequest, ImportSummary, RetractRequest
+from pkn_protocol.records.ids import parse_cid, short_id
+from pknd.daemon import Daemon
+from pknd.formats.capture.markdown import capture_markdown
+from pknd.library.authoring.publisher import Draft
+from tests.support.authoring import friends, reaches, refused, seen
+from tests.support.inside import Inside, until_so
+from tests.support.sharing import key
+
+Pair = tuple[Daemon, Daemon]
+PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
+
+
+@pytest.fixture
+async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
+    async with friends(tmp_path) as both:
+        yield both
+
+
+async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Published:
+    return await daemon.library.items.publish(PublishRequest(text=text, audience=audience, **more))
+
+
+async def move(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
+    done = await daemon.library.pages.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
+    assert done.published is not None
+    return done.published
+
+
+async def lists(daemon: Daemon, *expected: str) -> None:
+    async def listed() -> list[str]:
+        return sorted(
+            f"{one.title}:{one.audience}" for one in (await daemon.library.items.listed(ListFilter())).items
+        )
+
+    await until_so("the items", listed, sorted(expected))
+
+
+async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: str) -> ImportSummary:
+    folder.mkdir(exist_ok=True)
+    for name, text in files.items():
+        (folder / name.replace("_", ".")).write_text(text, "utf-8")
+    steps = daemon.transfer.work.import_paths(ImportRequest((str(folder),), audience))
+    [summary] = [one async for one in steps if isinstance(one, ImportSummary)]
+    return summary
+
+
+def records_of(daemon: Daemon) -> bytes:
+    rows = daemon.storage.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
+    return b"".join(block for (block,) in rows)
+
+
+async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> None:
+    ann, ben = pair
+    draft = await write(ann, "# Plan\n\nqqfirst", "private")
+    await ann.library.items.edit(draft.id, EditRequest(text="# Plan\n\nSecond %%qqhidden%%"))
+    await ann.library.remarks.comment(draft.id, CommentRequest("qqdoubt"))
+    await refused(ann.library.pages.readers.change(draft.id, ReadersRequest("trusted")), "widens")
+    plan = await ann.library.pages.readers.change(draft.id, ReadersRequest("trusted", dry_run=True))
+    assert "1 old version and 1 comment will stay behind, for you alone as before" in plan.plan
+    shared = await move(ann, draft.id, "trusted")
+    await reaches(ben, shared)
+    await lists(ann, "Plan:trusted")
+    theirs, own = await seen(ben, draft.id), await seen(ann, draft.id[7:17])
+    assert theirs.item == own.item == shared.item and "qq" not in (theirs.text or "")
+    assert (theirs.versions, theirs.comments, theirs.earlier) == (1, (), ()) and own.hidden_comments
+    assert [one.text for one in (await seen(ann, own.earlier[0])).comments] == ["qqdoubt"]
+    await refused(move(ben, shared.id, "public"), "not-yours")
+
+    index = await write(ben, f"# Index\n\n[it](pkn:{shared.id})", "private")
+    public = await move(ann, draft.id, "public")
+    await lists(ben, "Index:private", "Plan:public")
+    assert list((await seen(ben, index.id)).targets.values()) == [public.item]
+    assert [one.title for one in (await seen(ben, public.id)).backlinks] == ["Index"]
+
+    await ann.library.remarks.comment(public.id, CommentRequest("Too early"))
+    await refused(ann.library.pages.readers.change(draft.id, ReadersRequest("private")), "unconfirmed")
+    back = await move(ann, draft.id, "private")
+    await lists(ben, "Index:private")
+    assert {(await seen(ann, one.id)).item for one in (draft, shared, public)} == {back.item}
+    kept = [(await seen(ann, one.id)).text or "" for one in (await seen(ann, back.id)).backlinks]
+    assert any("Too early" in text for text in kept)
+    await refused(seen(ann, f"{shared.id}@1"), "retracted")
+    assert (await ann.library.pages.drop_old(back.id)).versions == 2
+    assert (await seen(ann, draft.id)).item == back.item
+    await ann.library.items.retract(back.id)
+    assert b"qqdoubt" not in records_of(ann)
+
+
+async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: Path) -> None:
+    ann, ben = pair
+    folder, text = tmp_path / "notes", "# One\n\n![](own.svg) ![](both.svg) [two](two.md)\n"
+    await imported(
+        ann,
+        folder,
+        "private",
+        one_md=text,
+        two_md="# Two\n\n![](both.svg)",
+        own_svg=PICTURE,
+        both_svg=PICTURE + " ",
+    )
+    one = await move(ann, "One", "trusted")
+    await lists(ben, "One:trusted", "own.svg:trusted", "both.svg:trusted")
+    again = await imported(ann, folder, None)
+    assert (again.imported, again.linked, again.left) == (0, 0, ())
+    await imported(ann, folder, None, one_md=text + "\nMore.")
+    await reaches(ben, replace(one, id=(await seen(ann, one.id)).id))
+    assert set((await seen(ben, one.id)).targets) == {"own.svg", "both.svg"}
+    await move(ann, "Two", "trusted")
+    await lists(ben, "One:trusted", "Two:trusted", "own.svg:trusted", "both.svg:trusted")
+    assert "two.md" in (await seen(ben, one.id)).targets
+    await move(ann, "One", "private")
+    await lists(ben, "Two:trusted", "both.svg:trusted")
+    assert (await imported(ann, folder, None, one_md=text + "\nLast.")).by_audience == {"private": 1}
+    assert "Last." in ((await seen(ann, one.id)).text or "")
+
+
+async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
+    pair: Pair, tmp_path: Path
+) -> None:
+    ann, ben = pair
+    await imported(ann, tmp_path / "book", "trusted", a_md="# A\n\n[b](b.md)", b_md="# B\n\n[a](a.md)")
+    await lists(ben, "A:trusted", "B:trusted")
+    old = await seen(ben, "A")
+    assert [one.moves for one in (await imported(ann, tmp_path / "book", "public")).left] == [True, True]
+    await lists(ben, "A:public", "B:public")
+    assert (await seen(ben, old.id)).targets == {"b.md": (await seen(ben, "B")).item}
+    assert [one async for one in ann.library.items.retract_all(RetractRequest(last_import=True))]
+    await lists(ben, "A:trusted", "B:trusted")
+    assert (await seen(ben, old.id)).targets == old.targets
+
+
+async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
+    ann, ben = pair
+    gone, unseen = await write(ann, "# Gone", "trusted"), await write(ben, "# Unseen", "private")
+    await ann.library.items.retract(gone.id)
+    index = await write(ann, f"# Index\n\n[a](pkn:{gone.id}) ![b](pkn:{unseen.id})", "private")
+    claim = Draft(
+        capture_markdown("# Claim", fallback_title=""),
+        "trusted",
+        was=(parse_cid(gone.id), parse_cid(unseen.id)),
+    )
+    await ben.library.publisher.publish([claim])
+    await lists(ann, "Index:private", "Claim:trusted")
+    assert not (await seen(ann, index.id)).targets
+    await refused(seen(ann, gone.id), "retracted")
+
+
+async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path) -> None:
+    ann, ben = pair
+    async with Inside("Cleo", tmp_path).running() as cleo:
+        await ann.social.people.trust(key(cleo), petname="Cleo")
+        await cleo.social.people.trust(key(ann), petname="Ann")
+        await cleo.network.channel.dial("127.0.0.1", ann.network.channel.port)
+        await ann.social.circles.new("qqred", CircleRequest(("Ben",)))
+        await ann.social.circles.new("qqblue", CircleRequest(("Cleo",)))
+        other = await write(ann, "# Budget", "qqred")
+        note = await write(ann, "# Tip\n\n[[Budget]] @Ben", "qqred", folder="qqclients")
+        page = await write(ann, "# Rules\n\nOne.", "qqred", kind=Kind.PAGE)
+        await reaches(ben, page)
+        await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text="# Rules\n\nTwo.")))
+        await move(ann, note.id, "qqblue", kind=Kind.PAGE)
+        await move(ann, page.id, "qqblue")
+        await lists(cleo, "Tip:qqblue", "Rules:qqblue")
+        await lists(ben, "Budget:qqred", "Rules:qqred")
+        assert "Two." in ((await seen(cleo, "Rules")).text or "")
+        for secret in (b"qqred", b"qqclients", short_id(parse_cid(other.id)), ben.social.people.view.me):
+            assert secret not in records_of(cleo)
+        assert b"qqblue" not in records_of(ben)
+        await reaches(ann, await cleo.library.items.edit(note.id, EditRequest(text="# Tip\n\nBetter.")))
