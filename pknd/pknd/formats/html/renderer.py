@@ -8,6 +8,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from pknd.base.worker import Worker, WorkerFailed
+from pknd.formats.html.diagrams import Diagrams
 
 SECONDS = 3.0
 _START_SECONDS = 30.0
@@ -19,27 +20,30 @@ class Renderer:
 
     def __init__(self, *, seconds: float = SECONDS) -> None:
         self._worker = Worker("pknd.formats.html.rendering", seconds=seconds, start_seconds=_START_SECONDS)
+        self._diagrams = Diagrams(seconds=seconds, start_seconds=_START_SECONDS)
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
-    async def markdown(self, text: str, title: str = "") -> str:
+    async def markdown(self, text: str, title: str = "", *, tasks: str = "") -> str:
         """Render a Markdown text, without a first heading that only repeats the title.
 
         A text that takes too long is returned as it was written, in HTML that says so by its looks.
+        With `tasks`, the value of each checkbox is that word, a dash and the number of its line.
         """
-        reply = self._thread.submit(self._render, text, title)
+        reply = self._thread.submit(self._render, text, title, tasks)
         try:
-            return (await asyncio.wrap_future(reply)).decode()
+            return await asyncio.wrap_future(reply)
         except WorkerFailed:
             return as_written(text)
 
-    def _render(self, text: str, title: str) -> bytes:
+    def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:
-            self._worker.ask(b'["", ""]')
-        return self._worker.ask(json.dumps([text, title]).encode())
+            self._worker.ask(b'["", "", ""]')
+        return self._diagrams.drawn_in(self._worker.ask(json.dumps([text, title, tasks]).encode()).decode())
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)
+        await asyncio.to_thread(self._diagrams.close)
         self._thread.shutdown(wait=False)
 
 

@@ -22,7 +22,6 @@ from markdown_it.rules_core import StateCore
 from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 from markdown_it.utils import EnvType, OptionsDict
-from mdit_py_plugins.admon import admon_plugin
 from mdit_py_plugins.deflist import deflist_plugin
 from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
@@ -37,7 +36,9 @@ from pknd.base.worker import Pipes
 from pknd.formats.capture.links import with_plain_destinations
 from pknd.formats.capture.marks import plain_inline
 from pknd.formats.html.anchors import anchor
+from pknd.formats.html.callouts import callouts_plugin
 from pknd.formats.html.containers import container
+from pknd.formats.html.diagrams import UNDRAWN
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
 
@@ -53,11 +54,12 @@ _DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])
 """It makes an ordinary link of [[1]], as in pages clipped from Wikipedia."""
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
-_CALLOUT = re.compile(r"\[!(\w+)\][+-]?(.*)")
+_SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
+"""Of emoji. In `1:100:2` and `std::link::a` there are none."""
 _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 
-def markdown_html(text: str, title: str = "") -> str:
+def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
     tokens = _MARKDOWN.parse(with_plain_destinations(text))
     if any(token.level >= _MOST_NESTING - 1 for token in tokens):
@@ -71,13 +73,13 @@ def markdown_html(text: str, title: str = "") -> str:
             # Links may name it.
             place = f'<span id="{tokens[at].attrs["id"]}"></span>'
             tokens[at : at + 3] = [Token("html_block", "", 0, content=place)]
-    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}))
+    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {"tasks": tasks}))
 
 
 def _answer(request: bytes) -> bytes:
-    text, title = json.loads(request)
+    text, title, tasks = json.loads(request)
     try:
-        answer = markdown_html(text, title)
+        answer = markdown_html(text, title, tasks)
     except Exception:
         # A text that a library stumbles over is still a text.
         answer = as_written(text)
@@ -99,6 +101,8 @@ def _fence(
 ) -> str:
     token = tokens[number]
     language = token.info.strip().split(maxsplit=1)[0] if token.info.strip() else None
+    if (language or "").strip("{.}").lower() == "mermaid":
+        return f"{UNDRAWN}<code>{html.escape(token.content)}</code></pre>\n"
     return f"<pre><code>{_coloured(token.content, language)}</code></pre>\n"
 
 
@@ -163,13 +167,25 @@ def _marked(state: StateInline, silent: bool) -> bool:
     return True
 
 
-def _callouts(state: StateCore) -> None:
-    """Turn `[!note] Title` at the start of a quotation into its first line."""
-    for quotation, text in zip(state.tokens, state.tokens[2:], strict=False):
-        is_start = quotation.type == "blockquote_open" and text.type == "inline"
-        if is_start and (found := _CALLOUT.match(text.content)):
-            title = found[2].strip() or found[1].capitalize()
-            text.content = f"<strong>{title}</strong><br>{text.content[found.end() :]}"
+def _emoji(state: StateCore) -> None:
+    """Replace GitHub's short names such as `:tada:`, but not in addresses."""
+    for token in (one for text in state.tokens for one in text.children or ()):
+        if token.type == "text" and "://" not in token.content and _SHORT_NAMES.search(token.content):
+            # Its tables take longer to load than most texts to render.
+            from emoji import emojize
+
+            token.content = _SHORT_NAMES.sub(lambda names: emojize(names[0], language="alias"), token.content)
+
+
+def _list_item(
+    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+) -> str:
+    token = tokens[number]
+    start = self.renderToken(tokens, number, options, env)
+    if "checked" not in token.meta or token.map is None:
+        return start
+    line = f' value="{env["tasks"]}-{token.map[0]}"' if env.get("tasks") else ""
+    return f'{start}<input{line} type="checkbox"{" checked" if token.meta["checked"] else ""}> '
 
 
 def _stated_anchors(state: StateCore) -> None:
@@ -261,7 +277,7 @@ def _markdown() -> MarkdownIt:
         front_matter_plugin,
         footnote_plugin,
         deflist_plugin,
-        admon_plugin,
+        callouts_plugin,
         gfm_autolink_plugin,
     ):
         markdown.use(plugin)
@@ -271,16 +287,13 @@ def _markdown() -> MarkdownIt:
     markdown.block.ruler.before("html_block", "container", container, {"alt": ["paragraph"]})
     markdown.inline.ruler.before("link", "wiki_link", _wiki_link)
     markdown.inline.ruler.before("emphasis", "marked", _marked)
-    markdown.core.ruler.before("inline", "callouts", _callouts)
+    markdown.core.ruler.before("text_join", "emoji", _emoji)
     markdown.core.ruler.push("captions", _captions)
     markdown.core.ruler.push("alignments", _alignments)
     markdown.core.ruler.before("inline", "stated_anchors", _stated_anchors)
     markdown.core.ruler.push("heading_anchors", _heading_anchors)
     markdown.inline.ruler.push("attributes", _attributes)
-    markdown.add_render_rule("admonition_open", lambda *_: "<blockquote>")
-    markdown.add_render_rule("admonition_close", lambda *_: "</blockquote>")
-    markdown.add_render_rule("admonition_title_open", lambda *_: "<p><strong>")
-    markdown.add_render_rule("admonition_title_close", lambda *_: "</strong></p>")
+    markdown.add_render_rule("list_item_open", _list_item)
     for name in ("math_block", "math_inline_double"):
         markdown.add_render_rule(name, _block_formula)
     markdown.add_render_rule("wiki_link", _wiki)

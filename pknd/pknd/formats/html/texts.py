@@ -1,6 +1,6 @@
 """Foreign HTML made safe for the page.
 
-Nothing of it runs, dresses up as the page, or is loaded from the web. Only pictures that are items are shown.
+Nothing of it runs, dresses up as the page, or is loaded from the web. Only items and diagrams are pictures.
 """
 
 from __future__ import annotations
@@ -13,12 +13,14 @@ import nh3
 from markupsafe import Markup
 
 from pknd.formats.html.anchors import anchor, anchor_in
+from pknd.formats.html.diagrams import DRAWN
 
 Find = Callable[[str], "str | None"]
 """The address of the item that a link in the text means; None where it means none."""
 
 CODE = "hl-"
 """Beginning of the classes that colour code."""
+_CLASSES = (CODE, "callout", "diagram")
 _PREFIX = "text-"
 """Of ids in texts, so that none is one of the page's own."""
 WIDE = "wide"
@@ -37,8 +39,9 @@ _ATTRIBUTES: dict[str, set[str]] = {
     "td": {"colspan", "rowspan", "align"},
     "th": {"colspan", "rowspan", "align", "scope"},
     "ol": {"start"},
-    "input": {"type", "checked", "disabled"},
-    "details": {"open"},
+    "input": {"type", "checked", "disabled", "value"},
+    "details": {"open", "class"},
+    "blockquote": {"class"},
     "div": {"class", "tabindex"},
     "code": {"class"},
     "span": {"class"},
@@ -74,12 +77,16 @@ def cleaned(rendered: str, find: Find, content: Find | None = None) -> Markup:
                 return None
             return f"{address}#{_PREFIX}{part}" if (part := anchor_in(value)) else address or "#"
         if name == "src":
+            if value.startswith(DRAWN):
+                return f"data:image/svg+xml;base64,{value.removeprefix(DRAWN)}"
             address = None if WEB.match(value) else (content or find)(value)
             return address if content or address is None else f"{address}/content"
         if name == "id":
             return _PREFIX + anchor(value)
         if name == "class":
-            return " ".join(part for part in value.split() if part == WIDE or part.startswith(CODE)) or None
+            return (
+                " ".join(part for part in value.split() if part == WIDE or part.startswith(_CLASSES)) or None
+            )
         return {"type": "checkbox", "tabindex": "0"}.get(name, value)
 
     clean = nh3.clean(

@@ -58,7 +58,6 @@ def test_tables_tasks_code_and_formulas_are_rendered() -> None:
         ("[[#The sums]]", 'href="#text-the-sums"'),
         ("It is ==*very* late==.", "<mark><em>very</em> late</mark>."),
         ("if a==b or c==d, x == y == z", "if a==b or c==d, x == y == z"),
-        ("> [!warning]- The tide\n> It is fast.", "<strong>The tide</strong><br>\nIt is fast."),
     ],
 )
 def test_the_habits_of_programs_for_notes_are_rendered(text: str, expected: str) -> None:

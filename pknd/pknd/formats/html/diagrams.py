@@ -1,0 +1,102 @@
+"""Mermaid diagrams in rendered texts, as pictures. `pknd.formats.html.drawing` draws them."""
+
+from __future__ import annotations
+
+import html
+import re
+import secrets
+import time
+from base64 import b64encode
+from collections import OrderedDict
+from importlib.util import find_spec
+
+from pknd.base.worker import Worker, WorkerFailed
+
+UNDRAWN = '<pre class="mermaid">'
+DRAWN = f"drawn-{secrets.token_hex(8)}/"
+"""Beginning of a picture's address whose rest is its SVG in base64. No text can know it."""
+
+_BLOCK = re.compile(f"{UNDRAWN}<code>([^<]*)</code></pre>")
+_TITLE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
+_PARSER = re.compile(r"^Diagram parse error \([\w-]+\): ")
+_MOST_SOURCE_CHARS = 50_000
+"""Mermaid's own limit."""
+_MOST_CHARS = 8 * 1024 * 1024
+"""Of the cache, and of one text's pictures: about 200 diagrams."""
+_REASON_CHARS = 200
+_IDLE_SECONDS = 120.0
+
+
+class Diagrams:
+    """The process that draws, and its latest pictures. All methods block; one thread draws."""
+
+    def __init__(self, *, seconds: float, start_seconds: float) -> None:
+        self._worker = Worker(
+            "pknd.formats.html.drawing",
+            seconds=seconds,
+            start_seconds=start_seconds,
+            idle_seconds=_IDLE_SECONDS,
+        )
+        self._seconds = seconds
+        self._cache: OrderedDict[str, str] = OrderedDict()
+
+    def drawn_in(self, rendered: str) -> str:
+        """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
+        seconds, room = self._seconds, _MOST_CHARS
+
+        def replaced(block: re.Match[str]) -> str:
+            nonlocal seconds, room
+            source = html.unescape(block[1])
+            if room <= 0 or (seconds <= 0 and source not in self._cache):
+                return _undrawn(source, "the text has too many to draw at once")
+            if source not in self._cache:
+                if not self._start():
+                    seconds = 0 if find_spec("mmdr") else seconds
+                    return _undrawn(source, "pkn cannot draw diagrams on this machine")
+                began = time.monotonic()
+                self._cache[source] = self._draw(source)
+                seconds -= time.monotonic() - began
+            self._cache.move_to_end(source)
+            room -= len(self._cache[source])
+            return self._cache[source]
+
+        drawn = _BLOCK.sub(replaced, rendered)
+        size = sum(map(len, self._cache.values()))
+        while size > _MOST_CHARS:
+            size -= len(self._cache.popitem(last=False)[1])
+        return drawn
+
+    def close(self) -> None:
+        self._worker.close()
+
+    def _start(self) -> bool:
+        """Start the process, so that loading its library counts against no diagram."""
+        try:
+            return self._worker.pid is not None or bool(find_spec("mmdr") and self._worker.ask(b""))
+        except WorkerFailed:
+            return False
+
+    def _draw(self, source: str) -> str:
+        if len(source) > _MOST_SOURCE_CHARS:
+            return _undrawn(source, "it is too large")
+        try:
+            reply = self._worker.ask(source.encode(errors="replace"))
+        except WorkerFailed:
+            return _undrawn(source, "it takes too much time or memory")
+        if reply.startswith(b"!"):
+            return _undrawn(source, _PARSER.sub("", reply[1:_REASON_CHARS].decode(errors="replace")))
+        words = f"Diagram: {html.escape(title[1])}" if (title := _TITLE.search(source)) else "Diagram"
+        picture = f'<img alt="{words}" src="{DRAWN}{b64encode(reply).decode()}">'
+        return (
+            f'<div class="wide diagram" tabindex="0">{picture}</div>'
+            f'<details class="diagram-source"><summary>Diagram as text</summary>{_code(source)}</details>'
+        )
+
+
+def _undrawn(source: str, reason: str) -> str:
+    said = html.escape(reason[:1].lower() + reason[1:].rstrip("."))
+    return f'<div class="diagram-source">This diagram is not drawn: {said}.{_code(source)}</div>'
+
+
+def _code(source: str) -> str:
+    return f"<pre><code>{html.escape(source)}</code></pre>"

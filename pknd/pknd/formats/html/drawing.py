@@ -1,0 +1,46 @@
+"""A confined process that draws Mermaid diagrams: `python -m pknd.formats.html.drawing`.
+
+A request is a diagram's source. The reply is SVG, or `!` and the reason why there is none.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+
+import mmdr
+from lxml import etree
+
+from pkn_system import system
+from pknd.base.worker import Pipes
+
+_MEMORY_BYTES = 512 * 1024 * 1024
+_DARK_THEME = re.compile(r"""(\btheme["']?\s*:\s*["']?)[\w-]*dark[\w-]*""")
+
+
+def draw(source: str) -> bytes:
+    """Draw a diagram for white paper, at its natural size. Dark pages invert it, which keeps contrasts."""
+    drawn = mmdr.render(_DARK_THEME.sub(r"\1default", source)).svg()
+    svg = etree.fromstring(drawn.encode(), etree.XMLParser(resolve_entities=False))
+    if box := svg.get("viewBox", "").replace(",", " ").split():
+        for name, length in zip(("width", "height"), box[2:], strict=True):
+            svg.set(name, str(math.ceil(float(length))))
+    svg.set("style", "background: white")
+    # As a picture it loads nothing anyway. A reader may also open it by itself.
+    etree.strip_elements(svg, "{*}script", "{*}image", "{*}img")
+    return bytes(etree.tostring(svg, encoding="utf-8"))
+
+
+def _answer(request: bytes) -> bytes:
+    try:
+        return draw(request.decode())
+    except (ValueError, etree.XMLSyntaxError) as error:
+        return f"!{error}".encode()
+
+
+if __name__ == "__main__":
+    pipes = Pipes.to_daemon()
+    # The first drawing loads what later ones need.
+    draw("graph TD; a-->b")
+    system.confine(_MEMORY_BYTES)
+    pipes.serve(_answer)
