@@ -40,6 +40,7 @@ from pknd.faces.web import (
 )
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.faces.web.gate import HOST
+from pknd.formats.html.texts import text_style
 
 _COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
@@ -53,7 +54,7 @@ _POLICY = "; ".join(
         "default-src 'none'",
         "script-src 'self'",
         "style-src 'self'",
-        "img-src 'self' blob:",
+        "img-src 'self' blob: data:",
         "media-src 'self'",
         "connect-src 'self'",
         "form-action 'self'",
@@ -124,7 +125,8 @@ async def _style(_: web.Request) -> web.StreamResponse:
     """All style sheets in the order of their names, so that a view waits for one request."""
 
     def joined() -> bytes:
-        return b"".join(sheet.read_bytes() for sheet in sorted(_STATIC.glob("styles/*.css")))
+        own = b"".join(sheet.read_bytes() for sheet in sorted(_STATIC.glob("styles/*.css")))
+        return own + text_style()
 
     return web.Response(body=await asyncio.to_thread(joined), content_type="text/css", charset="utf-8")
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Callable
+from importlib.resources import files
 
 import nh3
 from markupsafe import Markup
@@ -62,6 +63,11 @@ WEB = re.compile(r"(?:https?://|mailto:)", re.IGNORECASE)
 _NAMED_ANCHOR = re.compile(r"<a\s+name=", re.IGNORECASE)
 _LINK_OR_PICTURE = re.compile(r"<(/?a|img)(?:\s[^<>]*)?>", re.IGNORECASE)
 _SOURCE_OR_WORDS = re.compile(r"""\s(src|alt)\s*=\s*("[^"]*"|'[^']*'|[^\s>]+)""", re.IGNORECASE)
+
+
+def text_style() -> bytes:
+    """Read the style sheet for the classes in texts."""
+    return (files(__package__) / "texts.css").read_bytes()
 
 
 def cleaned(rendered: str, find: Find, content: Find | None = None) -> Markup:

@@ -11,6 +11,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from pkn_protocol import amounts
 from pkn_protocol.values import value_class
+from pknd.formats.html.texts import text_style
 from pknd.transfer.exporting.atom import timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
 
@@ -77,8 +78,9 @@ class Pages:
         # A script, since a page on the disk may not fetch a file of JSON.
         rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]
         yield SEARCH_INDEX, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
-        for name in ("search.js", "style.css"):
-            yield name, (files(__package__) / "static" / name).read_bytes()
+        static = files(__package__) / "static"
+        yield "search.js", (static / "search.js").read_bytes()
+        yield "style.css", (static / "style.css").read_bytes() + text_style()
 
     def _lists(self, stem: str, title: str, entries: Sequence[Entry]) -> Iterator[tuple[str, bytes]]:
         parts = [entries[at : at + PER_PAGE] for at in range(0, len(entries) or 1, PER_PAGE)]
