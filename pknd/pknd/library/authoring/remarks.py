@@ -37,6 +37,7 @@ from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.remarks import name_of, own_remarks
 
 RATINGS = range(1, 6)
@@ -177,6 +178,10 @@ class Remarks:
             lambda db: is_feed_entry(db, held)
         ):
             return await self._share_entry(held, item, request.audience, note)
+        owner = await self._env.store.read(lambda db: owner_of(db, held.record.item_id))
+        if owner == self._env.keys.author and held.record.audience is not None:
+            step = NextStep(Step.CHANGE_READERS, {"item": ref})
+            raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own", step)
         # A share lets its readers fetch the item from anybody.
         if widens(held.record.audience or PUBLIC, PUBLIC):
             raise DomainError(
