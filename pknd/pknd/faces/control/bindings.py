@@ -114,7 +114,7 @@ def _items(router: Router, to: Services) -> None:
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
     bind(comments.DECLINE, to.pages.decline)
-    bind(readers.CHANGE_READERS, to.pages.readers.change)
+    bind(readers.CHANGE_READERS, to.pages.change_readers)
     bind(pages.CUT, to.pages.cut)
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.pages.drop_old)

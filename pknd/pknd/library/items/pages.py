@@ -11,6 +11,7 @@ from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
+from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
@@ -67,6 +68,9 @@ class Pages:
 
     async def decline(self, ref: str) -> Comment:
         return await self.accepting.decline(ref)
+
+    async def change_readers(self, ref: str, request: ReadersRequest) -> ReadersChanged:
+        return await self.readers.change(ref, request)
 
     async def drop_old(self, ref: str) -> Dropped:
         return await self.old_versions.drop(ref)
