@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from pkn_protocol.control.query import Suggestion
@@ -12,6 +13,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.spelling import stems_of_slips, written_with
 from pkn_protocol.text.languages import primary
+from pkn_protocol.text.vocabulary import listed_form
+from pknd.library.search import dictionary
 from pknd.library.search.local import admitted
 from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.comments import have_comments
@@ -89,12 +92,20 @@ def _suggestion(
     }
     # Last by what the word is, so that the same is said each time.
     ordered = sorted(docs, key=lambda stem: (-fit[stem], -len(docs[stem]), meant[stem]))
+
+    @cache
+    def has_right_word(stem: int, lang: str) -> bool:
+        """Stemmers cut non-words too: `censorate` must not lead to `tensor` by way of `tensorate`."""
+        return lang in dictionary.LANGUAGES and bool(dictionary.right_words(meant[stem], lang))
+
     for stem in ordered[:_MOST_STEMS]:
         for document in _newest(db, docs[stem], wanted):
-            lang = getattr(document.record.body, "lang", None) or ""
+            lang = primary(getattr(document.record.body, "lang", None) or "")
             written = written_with(_texts(db, document, text_of), lang, stem, meant[stem])
-            if written is not None:
-                return Meant(Suggestion(word, written, len(docs[stem])), primary(lang), fit[stem] > 0)
+            if written is not None and (
+                listed_form(written) in map(listed_form, meant[stem]) or has_right_word(stem, lang)
+            ):
+                return Meant(Suggestion(word, written, len(docs[stem])), lang, fit[stem] > 0)
     return None
 
 
