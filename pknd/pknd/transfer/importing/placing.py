@@ -21,6 +21,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.planning import Plan
 from pknd.library.authoring.typed_folders import given_folder
+from pknd.social.trust.audiences import widens
 from pknd.social.trust.circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, versions
@@ -93,10 +94,16 @@ class Placer:
             if path in self._exports:
                 return None if before else path
             known = self._known(path)
-            if path in self._named and (known is not None or not before):
+            is_asked = (
+                known is None
+                or self._survey.asked is not None
+                or self._into is not None
+                or self._request.folder_names
+            )
+            if path in self._named and is_asked and not before:
                 return path
             is_inherited = self._into is None and self._exports.keys().isdisjoint((folder, *folder.parents))
-            if is_inherited and known is not None and audience in (known.audience, PRIVATE):
+            if is_inherited and known is not None and not widens(known.audience, audience, self._people):
                 return path
         return None
 

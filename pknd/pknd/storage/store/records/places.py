@@ -104,12 +104,17 @@ def _row(
         return None
     called = (item.name.rsplit(".", 1)[0] if item.name else item.title).casefold()
     is_front = called in _FRONT_NAMES and record.kind in ("note", "page")
-    # Of two front pages with one name the older one counts.
-    position = f"{FRONT}{_FRONT_NAMES.index(called)}{first.time:015}" if is_front else name_order(item.title)
+    circle = record.audience if name_in(record.audience or "") is not None else None
+    # A person's own front page comes before that of a circle, and an older one before its copy.
+    position = (
+        f"{FRONT}{bool(circle):d}{_FRONT_NAMES.index(called)}{first.time:015}"
+        if is_front
+        else name_order(item.title)
+    )
     return (
         row,
         owner,
-        record.audience if name_in(record.audience or "") is not None else None,
+        circle,
         folder_key(path or TOP),
         position,
         item.title,

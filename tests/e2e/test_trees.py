@@ -1,0 +1,23 @@
+"""Trees and moves on a terminal."""
+
+from __future__ import annotations
+
+from tests.support.folders import write
+from tests.support.harness import Node, running
+
+
+def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
+    book = str(write(tmp_path / "book", {"README.md": "# Welcome", "hr/leave.md": "# Leave"}))
+    with running(anna := Node("Anna", tmp_path)):
+        assert "folders below the imported one: hr" in anna.run("import", book, "--dry-run").stderr
+        anna.pkn("import", book)
+        anna.pkn("edit", anna.publish("# Tax", "--folder", "drafts"), "--folder", "hr/us")
+        assert anna.run("edit", "hr/", "--folder", "staff").stdout == "2 items moved to staff\n"
+        lines = anna.run("list", "--tree").stdout.splitlines()
+        assert [line if line.endswith(")") else line.rpartition("  ")[0] for line in lines] == [
+            "├─ Welcome (front page)",
+            "└─ staff/ (2)",
+            "   ├─ us/ (1)",
+            "   │  └─ Tax",
+            "   └─ Leave",
+        ]

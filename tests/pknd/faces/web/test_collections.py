@@ -1,0 +1,51 @@
+"""A circle's front page, folders and recent changes in the browser."""
+
+from __future__ import annotations
+
+import re
+
+from tests.support.folders import imported, write
+from tests.support.page import anna, browser
+
+__all__ = ["anna", "browser"]
+
+FILES = {
+    "README.md": "# Welcome\n\nStart here.",
+    "hr/index.md": "# People\n\nAll about staff.",
+    "hr/leave.md": "# Leave\n\n## Days &lt;off&gt;\n\n![](../img/calendar.svg)\n\n## Sickness\n\nStay home.",
+    "img/calendar.svg": '<svg xmlns="http://www.w3.org/2000/svg"/>',
+}
+
+
+async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, tmp_path):
+    await browser.send("/circles/new", name="team")
+    await imported(anna, write(tmp_path / "book", FILES), audience="team")
+    assert 'href="/circle?name=team"' in (await browser.get("/tags"))[1]
+    assert "3 notes" in (await browser.get("/"))[1]
+    for address in ("/circle?name=team", "/mine", "/recent?circle=team"):
+        _, page = await browser.get(address)
+        assert "Welcome" in page
+        assert "calendar" not in page
+        assert "path=/img" not in page
+    assert "All about staff." in (await browser.get("/folder?circle=team&path=/hr"))[1]
+
+    note = re.search(
+        r'attached to <a href="/items/(\w+)"[^>]*>Leave', (await browser.get("/search?q=calendar"))[1]
+    )
+    assert note is not None
+    _, page = await browser.get(f"/items/{note[1]}")
+    heading = re.search(r'href="#([^"]+)" dir="auto">Days &lt;off&gt;<', page)
+    assert heading is not None
+    assert f'id="{heading[1]}"' in page
+
+    assert "path=/hr/us" in (await browser.send("/write", text="Tax", to="team", folder="hr/us/"))[1]
+    assert "path=/staff/us" in (await browser.send("/move?circle=team&path=/hr", folder="staff"))[1]
+    assert (await browser.get("/folder?circle=team&path=/hr"))[0] == 404
+    assert "Stay home." in (await browser.send(f"/move?item={note[1]}", folder=""))[1]
+    assert (
+        "Leave" not in (await browser.get("/folder?circle=team&path=/staff"))[1].partition('class="tree"')[0]
+    )
+    for address in ("/write", f"/move?item={note[1]}"):
+        status, page = await browser.send(address, text="Odd", to="team", folder="../x")
+        assert status == 422
+        assert "cannot be a folder" in page

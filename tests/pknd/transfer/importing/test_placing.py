@@ -1,0 +1,112 @@
+"""Imported files lie in a tree, and readers learn only the names that the user agreed to."""
+
+from __future__ import annotations
+
+import shutil
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import MoveRequest, TreeRequest
+from pkn_protocol.control.exporting import ExportRequest
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.work import ImportRequest
+from tests.support.authoring import finds, friends, seen
+from tests.support.folders import imported, write
+from tests.support.inside import until_so
+from tests.support.page import anna
+
+__all__ = ["anna"]
+
+FILES = {
+    "README.md": "# Welcome\n\n[x](hr/leave.md)",
+    "hr/leave.md": "# Leave\n\nThirty days.",
+    "hr/us/tax.md": "# Tax",
+}
+TREE = {"Welcome": "/", "Leave": "/hr", "Tax": "/hr/us"}
+
+
+async def folders(daemon, circle=None):
+    return {
+        one.title: one.folder for one in (await daemon.library.collections.tree(TreeRequest(circle))).entries
+    }
+
+
+async def done(steps):
+    return [step async for step in steps][-1]
+
+
+async def test_items_follow_their_files_and_otherwise_stay_where_they_were_put(anna, tmp_path):
+    book, daemon = write(tmp_path / "book", FILES), anna.daemon
+    assert (await imported(anna, book, dry_run=True))["folders"] == ["/hr", "/hr/us"]
+    await imported(anna, book)
+    await done(daemon.library.collections.move(MoveRequest("people", folder="hr")))
+    write(book, {"hr/leave.md": "# Leave\n\nForty days.", "it/vpn.md": "# VPN"})
+    await imported(anna, book / "it")
+    (book / "hr/us").rename(book / "it/us")
+    summary = await imported(anna, book)
+    assert (summary["imported"], summary["moved"], summary["notes"]) == (1, 1, [])
+    assert await folders(daemon) == {"Welcome": "/", "Leave": "/people", "Tax": "/it/us", "VPN": "/it"}
+
+    await done(daemon.transfer.exports.markdown(ExportRequest(str(tmp_path / "out"))))
+    assert "(people/leave.md)" in (tmp_path / "out/README.md").read_text("utf-8")
+    assert (tmp_path / "out/it/us/tax.md").exists()
+
+
+async def test_other_readers_learn_no_name_above_their_import(anna, tmp_path):
+    book = write(tmp_path / "book", FILES)
+    assert (await imported(anna, book, audience="private"))["folders"] == []
+    await imported(anna, book / "hr/us", audience="public")
+    await imported(anna, book / "hr/leave.md", audience="public")
+    await imported(anna, book)
+    assert await folders(anna.daemon, "public") == {"Tax": "/", "Leave": "/"}
+
+
+async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
+    book = write(tmp_path / "book", FILES)
+    for name in FILES:
+        await anna.daemon.library.items.publish(PublishRequest(path=str(book / name)))
+    write(book, {"layoffs/plan.md": "# Plan"})
+    assert (await imported(anna, book))["unasked"] == [str(book)]
+    await imported(anna, book, folder_names=False)
+    assert (await imported(anna, book))["unasked"] == []
+    assert set((await folders(anna.daemon)).values()) == {"/"}
+    await imported(anna, book, folder_names=True)
+    assert await folders(anna.daemon) == TREE | {"Plan": "/layoffs"}
+
+
+async def test_a_zip_keeps_its_folders(anna, tmp_path):
+    archive = shutil.make_archive(str(tmp_path / "book"), "zip", write(tmp_path / "book", FILES))
+    await imported(anna, tmp_path / archive)
+    assert await folders(anna.daemon) == TREE
+
+
+async def test_a_followed_folder_is_renamed_on_the_disk(anna, tmp_path):
+    book = write(tmp_path / "book", FILES)
+    await done(anna.daemon.transfer.folders.follow(FollowRequest(str(book), rest_s=0, folder="a")))
+    (book / "hr").rename(book / "b")
+    await until_so(
+        "the move", lambda: folders(anna.daemon), {"Welcome": "/a", "Leave": "/a/b", "Tax": "/a/b/us"}
+    )
+
+
+async def test_members_share_one_tree(tmp_path):
+    book = write(tmp_path / "book", FILES)
+    async with friends(tmp_path) as (ann, ben):
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await done(ann.transfer.work.import_paths(ImportRequest((str(book),), "team", pages=True)))
+        await ann.library.items.publish(PublishRequest(text="# Diary", audience="team", folder="hr"))
+        await finds(ben, "diary", "Diary")
+        await until_so("the tree", lambda: folders(ben, "team"), TREE | {"Diary": "/hr"})
+        plan = await done(ben.transfer.work.import_paths(ImportRequest((str(book),), "team", dry_run=True)))
+        assert [one.note for one in plan.doubled] == ["Ann"] * 3
+
+        moved = await done(ben.library.collections.move(MoveRequest("x", folder="hr", circle="team")))
+        assert [one.title for one in moved.left] == ["Diary"]
+        after = {"Welcome": "/", "Leave": "/x", "Tax": "/x/us", "Diary": "/hr"}
+        await until_so("the move", lambda: folders(ann, "team"), after)
+        for reader in (ann, ben):
+            assert (await seen(reader, "Leave")).text == FILES["hr/leave.md"]
+        write(book, {"hr/leave.md": "# Leave\n\nForty days."})
+        await done(ann.transfer.work.import_paths(ImportRequest((str(book),))))
+        await finds(ben, "forty", "Leave")
+        assert await folders(ben, "team") == after
