@@ -53,6 +53,8 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
     tags = [*(f"+{tag}" for tag in changes.tags_added), *(f"-{tag}" for tag in changes.tags_removed)]
     if tags:
         lines.append(f"tags: {harmless(' '.join(tags))}")
+    if changes.moved_to is not None:
+        lines.append(f"moved to: {harmless(changes.moved_to)}")
     print_lines([*lines, *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")

@@ -63,6 +63,8 @@ class Changes:
     diff: str
     tags_added: tuple[str, ...] = ()
     tags_removed: tuple[str, ...] = ()
+    moved_to: str | None = None
+    """The folder that the later version states, if it is another one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from pathlib import Path
@@ -77,7 +77,8 @@ class Placer:
         top_of = cache(self._top_of)
         for number, plan in plans.items():
             key = self._survey.path(number).parent, plan.audience
-            tops.setdefault(top_of(*key), {}).setdefault(key, {})[number] = plan
+            root = top_of(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
+            tops.setdefault(root, {}).setdefault(key, {})[number] = plan
         for path in self._named:
             tops.setdefault(top_of(path, self._survey.asked or self._survey.default), {})
         for root, groups in tops.items():
@@ -90,20 +91,15 @@ class Placer:
 
     def _top_of(self, folder: Path, audience: str, *, before: bool = False) -> Path | None:
         """Find the folder from which a path counts now, or counted `before` this import."""
+        if (export := _outermost(folder, self._exports)) is not None:
+            return None if before else export
+        request = self._request
+        is_restated = not self._survey.keeps and any((request.audience, self._into, request.folder_names))
         for path in reversed((folder, *folder.parents)):
-            if path in self._exports:
-                return None if before else path
             known = self._known(path)
-            is_asked = (
-                known is None
-                or self._survey.asked is not None
-                or self._into is not None
-                or self._request.folder_names
-            )
-            if path in self._named and is_asked and not before:
+            if path in self._named and (known is None or is_restated) and not before:
                 return path
-            is_inherited = self._into is None and self._exports.keys().isdisjoint((folder, *folder.parents))
-            if is_inherited and known is not None and not widens(known.audience, audience, self._people):
+            if known is not None and not self._into and not widens(known.audience, audience, self._people):
                 return path
         return None
 
@@ -197,3 +193,7 @@ class Placer:
                 break
             path = longer
         return path
+
+
+def _outermost(folder: Path, roots: Container[Path]) -> Path | None:
+    return next((path for path in reversed((folder, *folder.parents)) if path in roots), None)

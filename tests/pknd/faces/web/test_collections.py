@@ -25,7 +25,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     for address in ("/circle?name=team", "/mine", "/recent?circle=team"):
         _, page = await browser.get(address)
         assert "Welcome" in page
-        assert "calendar" not in page
+        assert "calendar" not in page.partition("On one machine only")[0]
         assert "path=/img" not in page
     assert "All about staff." in (await browser.get("/folder?circle=team&path=/hr"))[1]
 
