@@ -116,6 +116,11 @@ async def test_a_click_makes_a_missing_page(
     assert [one.title for one in made.backlinks] == ["Plan"]
     assert links(await prose(browser, "Plan"))["later"] == f"/items/{made.item}#text-speed"
 
+    await write(bruno, "His own", "[[Gusts]]", "trusted")
+    await until_read(anna, "His own")
+    page = await prose(browser, "His own")
+    assert "does not exist yet" in page and not links(page)
+
     await items.retract("Tunnel")
     assert links(await prose(browser, "Plan"))["Tunnel"].startswith("/write?")
 

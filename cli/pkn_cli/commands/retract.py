@@ -174,7 +174,8 @@ def _is_path(app: App, what: str) -> bool:
     if not _REFERENCE.fullmatch(what):
         return True
     try:
-        app.client.json(ITEM.of(what), ShowOptions(fetch=False))
+        # As an id only: a folder often has a note with its name as the title.
+        app.client.json(ITEM.of("pkn:" + what.removeprefix("pkn:")), ShowOptions(fetch=False))
     except NotRunning:
         raise
     except Failure:

@@ -8,6 +8,7 @@ from typing import Protocol
 from pkn_cli.output.foreign import harmless
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
+from pkn_system import system
 
 _ITEM = "bafyrei"
 _PERSON = "did:key:z6Mk"
@@ -27,9 +28,9 @@ def item_ref(identifier: str) -> str:
 
 
 def short_ref(reference: str) -> str:
-    """Shorten the id in a reference, which may name a version."""
+    """Shorten the id in a reference, which may name a version. A title gets its quotes."""
     identifier, mark, number = reference.partition(VERSION_MARK)
-    return item_ref(identifier) + mark + number
+    return system.shell_word(item_ref(identifier) + mark + number)
 
 
 def version_ref(identifier: str, item: str, *, current: bool) -> str:

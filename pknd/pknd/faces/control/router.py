@@ -61,7 +61,9 @@ class Router:
         """Answer a route by a handler that reads the request itself."""
         handlers = self._handlers.setdefault((route.method, route.path), {})
         if not handlers:
-            self._application.add_routes([web.route(route.method, route.path, partial(_switch, handlers))])
+            # By default aiohttp matches no braces, which a title may have.
+            path = route.path.replace("}", ":[^/]+}")
+            self._application.add_routes([web.route(route.method, path, partial(_switch, handlers))])
         handlers[route.switch] = handler
 
 

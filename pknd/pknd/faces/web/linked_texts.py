@@ -12,6 +12,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import ITEM_LINK
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
@@ -63,7 +64,14 @@ def new_pages(missing: Iterable[str], audience: str, folder: str) -> dict[str, s
 
 
 def links_of_item(item: ItemDetail) -> Links:
-    return Links(item.linked, item.targets, new_pages(item.missing_links, item.audience, item.folder))
+    return Links(item.linked, item.targets, _new_beside(item, item.missing_links))
+
+
+def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
+    """Offer missing pages only to a reader whose page the link would then mean."""
+    if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
+        return dict.fromkeys(missing, "")
+    return new_pages(missing, item.audience, item.folder)
 
 
 def clean(page: str, links: Links) -> Markup:
@@ -113,7 +121,7 @@ class CommentLinks:
         found = await face.services.items.links.in_comments(item)
         return cls(
             {
-                comment: Links(one.linked, one.targets, new_pages(one.missing, item.audience, item.folder))
+                comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
                 for comment, one in found.items()
             }
         )

@@ -29,7 +29,7 @@ _SCHEME = "pkn:"
 class Links:
     """Addresses of the items that a text links to, by what the text calls them.
 
-    `missing` has the addresses at which the reader can make missing pages. An export has none.
+    `missing` has the addresses at which the reader can make missing pages, or "". An export has none.
     """
 
     def __init__(
@@ -51,7 +51,9 @@ class Links:
     def find(self, href: str) -> str | None:
         """Return the address of that item in the page."""
         item = self.item(href)
-        return self._missing.get(link_key(href)) if item is None else f"/items/{quote(item, safe='')}"
+        return (
+            (self._missing.get(link_key(href)) or None) if item is None else f"/items/{quote(item, safe='')}"
+        )
 
     def is_note(self, item: str) -> bool:
         """Tell whether a linked item is a text that another one can embed."""
@@ -72,7 +74,8 @@ class Links:
                 words = html.escape(target.title)
             href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
         elif link_key(plain := html.unescape(href)) in self._missing:
-            rest += ' title="This page does not exist yet. Click to write it."'
+            more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
+            rest += f' title="This page does not exist yet{more}."'
         elif self._explains and plain.startswith("[[") and name_in_link(plain) and not self.item(plain):
             rest += ' title="It has not arrived yet, or it is not shared with you."'
         return f'<a href="{href}"{rest}>{words}'
