@@ -81,7 +81,7 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
         "path": f"/items/{wings}",
     }
     offered = json.loads((await browser.get("/complete/titles?q=rul&to=aero&folder=tails"))[1])
-    assert {one["insert"] for one in offered} == {"[[Rules]]", "[[wings/Rules|Rules]]"}
+    assert {one["insert"] for one in offered} == {"[[tails/Rules|Rules]]", "[[wings/Rules|Rules]]"}
 
     await anna.daemon.library.remarks.comment(
         note.item, CommentRequest(f"[[wings/Rules|<b>these]] `[[Plan|code]]` {copied}")

@@ -32,6 +32,7 @@ from pknd.library.authoring.link_guesses import guessed, path_in
 from pknd.library.authoring.link_targets import PublishedNames, local_hrefs, named_item
 from pknd.library.authoring.link_titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.library.authoring.names import Names
+from pknd.social.trust.circles import PUBLIC
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
 from pknd.storage.store.records.moves import later_items, present_id
@@ -104,11 +105,17 @@ def comment_targets(
 
 
 def with_titles(
-    db: sqlite3.Connection, hrefs: Sequence[str], targets: Targets, origin: Origin, *, is_import: bool
+    db: sqlite3.Connection,
+    hrefs: Sequence[str],
+    targets: Targets,
+    origin: Origin,
+    *,
+    is_import: bool,
+    is_by_others: bool,
 ) -> Targets:
     """Give the links that no file or earlier version explains the item of their name, else that name."""
     found = dict(targets)
-    titles, later = Titles(db, origin, friends=True), Titles(db, origin)
+    titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
     for href in hrefs:
         target, name = targets.get(href), name_in_link(href, origin.folder)
@@ -121,8 +128,8 @@ def with_titles(
         if is_import and not href.startswith("[["):
             continue
         wanted = wanted_target(name_key(name))
-        # An editor's friends have no say about a link that waits for its page.
-        meant = (later if target == wanted else titles).find(href)
+        # A link that another person wrote must not tell them what else this machine holds.
+        meant = None if target == wanted or is_by_others else titles.find(href)
         found[href] = meant.item if meant and origin.may_name(meant.audience) else wanted
     return {href: found[href] for href in (*hrefs, *targets) if href in found}
 
@@ -162,7 +169,9 @@ def next_targets(
                 titles = Titles(db, origin_in(db, held.record))
                 meant = ((href, titles.find(href)) for href in waiting)
                 kept |= {
-                    href: one.item for href, one in meant if one and one.audience == titles.origin.audience
+                    href: one.item
+                    for href, one in meant
+                    if one and one.audience in (titles.origin.audience, PUBLIC)
                 }
             found = kept | found
     # A text from the browser may call its uploads by name. They are no items yet, so readers match them.

@@ -130,6 +130,9 @@ class Titles:
         found = (one for name in _endings(key) for one in self._named(name))
         return min((one for one in found if self._fits(one, key)), key=self._rank, default=None)
 
+    def is_in_several_folders(self, name: str) -> bool:
+        return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
+
     def _named(self, name: str) -> list[Namesake]:
         if name not in self._namesakes:
             rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name})

@@ -409,7 +409,9 @@ class Publisher:
             origin = Origin(
                 self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
             )
-            return with_titles(db, hrefs, stated, origin, is_import=bool(draft.targets))
+            return with_titles(
+                db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
+            )
 
         read = self._env.store.read_now
         if handle := draft.handle if item is None else read(lambda db: handle_of(db, item)):

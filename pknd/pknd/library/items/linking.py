@@ -135,6 +135,9 @@ def _link_to(item: Cid, title: str, path: str, titles: Titles) -> str:
     """Write the shortest link that means this item and no namesake."""
     whole = f"{path.rstrip('/')}/{title}"
     for name in (title, whole[1:], whole):
+        if name == title and titles.is_in_several_folders(title):
+            # The writer may still choose another folder for the text.
+            continue
         meant = None if _UNFIT.search(name) else titles.find(f"[[{name}]]")
         if meant is not None and meant.item == item:
             return f"[[{title}]]" if name == title else f"[[{name}|{title}]]"
