@@ -147,6 +147,7 @@ class Pages:
         names = tuple(f"version {shape.number}" for shape in shapes)
         diff = await compared(partial(unified_diff, one, other, (names[0], names[1])))
         tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
+        paths = [held.record.body.path if isinstance(held.record.body, Item) else None for held in (old, new)]
         return Changes(
             cid_text(old.record.item_id),
             shapes[0],
@@ -154,6 +155,7 @@ class Pages:
             diff,
             tuple(tag for tag in tags[1] if tag not in tags[0]),
             tuple(tag for tag in tags[0] if tag not in tags[1]),
+            moved_to=paths[1] if paths[0] != paths[1] else None,
         )
 
     async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:

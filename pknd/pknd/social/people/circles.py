@@ -50,7 +50,8 @@ from pknd.social.trust.team_rosters import outdated
 from pknd.social.trust.team_writer import TeamWriter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle, items_in, rosters
+from pknd.storage.store.records.places import notes_in_circle
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle, rosters
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import (
@@ -469,7 +470,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         mine=circle.owner == view.me,
         joined=circle.id in view.circles,
         members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
-        items=items_in(db, circle.epochs),
+        items=notes_in_circle(db, circle.id),
         leavers=tuple(map(member, sorted(circle.leavers))),
         admin=view.me in circle.admins and circle.id in view.circles,
         continuations=tuple(

@@ -97,6 +97,17 @@ def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     return {author: max(count - attached.get(author, 0), 0) for author, count in items_by_author(db).items()}
 
 
+def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
+    """Count a circle's items, without attachments."""
+    (count,) = db.execute(
+        "SELECT (SELECT count(*) FROM place WHERE circle = ?1 AND NOT attached) + count(DISTINCT item)"
+        " FROM record WHERE kind IN ('bookmark', 'question') AND audience = ?1 AND +head"
+        " AND rowid NOT IN (SELECT record FROM place)",
+        (circle,),
+    ).fetchone()
+    return int(count)
+
+
 def _row(
     row: int, record: Record, item: Item, owner: AuthorId, path: str | None, first: Record
 ) -> tuple[object, ...] | None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
 from functools import lru_cache
 
 from pkn_protocol.records.circles import EpochKey
@@ -11,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import Roster, open_roster
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import NO_ATTACHMENT, decoded
+from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.settings import put_setting
 
 _CHOICE, _IN = "circle:", b"in"
@@ -93,18 +92,6 @@ def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
 @lru_cache(maxsize=1024)
 def _roster(block: bytes, secret: bytes) -> Roster | None:
     return open_roster(decoded(block), EpochKey(secret))
-
-
-def items_in(db: sqlite3.Connection, tags: Iterable[bytes]) -> int:
-    """Count the shown items sealed under these epochs, without attachments."""
-    return sum(
-        db.execute(
-            "SELECT count(*) FROM record AS outside JOIN record ON record.rowid = outside.inner"  # noqa: S608
-            f" WHERE outside.scope = ? AND outside.wire AND record.head AND record.shown AND {NO_ATTACHMENT}",
-            (tag,),
-        ).fetchone()[0]
-        for tag in tags
-    )
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
