@@ -207,6 +207,7 @@ def services(script: Script, home: Home) -> Services:
         review=every,
         status=every,
         identity=every,
+        collections=every,
         items=every,
         pages=every,
         remarks=every,
