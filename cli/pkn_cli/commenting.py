@@ -22,6 +22,12 @@ def write_comment(
     print_remark(app, app.answer(ADD_COMMENT.of(item), request), "answer" if answer else "comment")
 
 
+def write_mark(app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None) -> None:
+    """Send a verdict, and print the result."""
+    request = CommentRequest(text_given(words, "text") if words else "", reply_to, mark=mark)
+    print_remark(app, app.answer(ADD_COMMENT.of(item), request), mark.replace("-", " "))
+
+
 def comment_named(app: App, reference: str) -> Comment | None:
     """Return the comment that a reference names; None if it names an item."""
     try:

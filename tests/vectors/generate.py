@@ -139,6 +139,16 @@ def valid_records() -> list[tuple[str, Record]]:
         ("a file in another script", signed("file", Item(title="測試 – тест", name="測試.bin"), dated=-1)),
         ("a vector that looks like a link", signed("note", Item(title="trap", vectors=(Vector("m", trap),)))),
         ("a comment", signed("comment", Comment(first.id, "Well said."), item=first.id)),
+        (
+            "a verdict with a mention",
+            signed(
+                "comment",
+                Comment(
+                    first.id, "Still true. @Max", (AuthorId(MEMBER.public),), (first.id,), mark="still-true"
+                ),
+                item=first.id,
+            ),
+        ),
         ("a rating", signed("rating", Rating(first.id, 5), item=first.id)),
         ("a tagging", signed("tagging", Tagging(first.id, ("aero",)), item=first.id)),
         ("a share", signed("share", Share(first.id), item=first.id)),

@@ -5,8 +5,9 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.commenting import write_comment
+from pkn_cli.commenting import write_comment, write_mark
 from pkn_cli.context import App
+from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 
 
 @command(
@@ -15,12 +16,25 @@ from pkn_cli.context import App
     examples=[
         "pkn comment h2kq7xmv3a 'It also holds for tennis balls.'",
         "pkn comment h2kq7xmv3a --reply k5wd3nqz7e 'Not for felt ones.'",
+        "pkn comment h2kq7xmv3a --out-of-date '@Ada the tunnel has moved.'",
+        "pkn comment k5wd3nqz7e --solved",
     ],
 )
 @click.argument("item")
 @click.argument("text", nargs=-1)
 @click.option("--reply", "reply_to", metavar="COMMENT", help="Reply to this comment on the item.")
-def comment(app: App, item: str, text: tuple[str, ...], reply_to: str | None) -> None:
+@click.option("--still-true", is_flag=True, help="Confirm this version of the item.")
+@click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
+@click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
+def comment(
+    app: App,
+    item: str,
+    text: tuple[str, ...],
+    reply_to: str | None,
+    still_true: bool,
+    out_of_date: bool,
+    solved: bool,
+) -> None:
     """Comment on an item, or reply to a comment.
 
     Everybody who can read the item can read your comment and see your name. ITEM may also be a comment: yours
@@ -28,8 +42,19 @@ def comment(app: App, item: str, text: tuple[str, ...], reply_to: str | None) ->
 
     TEXT is the comment, or - for standard input. Without TEXT your editor opens. To change a comment: pkn
     edit COMMENT. To take it back: pkn retract COMMENT.
+
+    @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
     """
-    write_comment(app, item, text, reply_to=reply_to)
+    given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
+    marks = [mark for mark, is_given in given.items() if is_given]
+    if len(marks) > 1:
+        raise click.UsageError(
+            f"--{marks[0]} and --{marks[1]} cannot be used together", click.get_current_context()
+        )
+    if marks:
+        write_mark(app, item, text, marks[0], reply_to=reply_to)
+    else:
+        write_comment(app, item, text, reply_to=reply_to)
 
 
 COMMAND = comment

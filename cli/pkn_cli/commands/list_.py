@@ -34,6 +34,11 @@ _PAGE = 1_000
 @options.circle
 @click.option("--mine", is_flag=True, help="Only your own items.")
 @click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
+@click.option(
+    "--unconfirmed",
+    is_flag=True,
+    help="Only texts that are out of date, or a year unchanged and unconfirmed.",
+)
 @click.option("--tree", is_flag=True, help="Show the folders of a circle, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
 def list_items(
@@ -47,6 +52,7 @@ def list_items(
     circle: str | None,
     mine: bool,
     unanswered: bool,
+    unconfirmed: bool,
     tree: bool,
     folder: str | None,
 ) -> None:
@@ -59,7 +65,14 @@ def list_items(
             raise click.UsageError("--to and --circle cannot be used together", click.get_current_context())
         audience = circle
     wanted = ListFilter(
-        tags, author, Kind(kind) if kind else None, since, audience, mine, unanswered=unanswered
+        tags,
+        author,
+        Kind(kind) if kind else None,
+        since,
+        audience,
+        mine,
+        unanswered=unanswered,
+        unconfirmed=unconfirmed,
     )
     if tree or folder is not None:
         show_tree(app, _as_tree(wanted, folder or "/", limit))

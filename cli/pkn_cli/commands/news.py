@@ -35,9 +35,9 @@ from pkn_protocol.control.news import (
 
 @command(
     "news",
-    prints="one line for each piece of news: reference, person and event, title, kind and age. News "
-    "about your own items comes first.",
-    examples=["pkn news", "pkn news --peek --json", "pkn news --follow"],
+    prints="one line for each piece of news: reference, person and event, title, kind and age. "
+    "Mentions, answers and suggestions come first.",
+    examples=["pkn news", "pkn news --peek --json", "pkn news --follow", "pkn news --history"],
 )
 @click.option("-f", "--follow", is_flag=True, help="Keep showing news until Ctrl-C.")
 @click.option("--peek", is_flag=True, help="Do not mark the news as seen.")
@@ -51,8 +51,11 @@ from pkn_protocol.control.news import (
     metavar="N",
     help=f"Show at most N lines (default {DEFAULT_LINES}); the rest stays for next time.",
 )
+@click.option("--history", is_flag=True, help="Show the news that you have seen, the latest first.")
 @options.circle
-def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: str | None) -> None:
+def news(
+    app: App, follow: bool, peek: bool, every: bool, limit: int, history: bool, circle: str | None
+) -> None:
     """Show what is new since you last looked.
 
     News counts as seen once it is printed, even into a pipe; --peek changes that. More than five items by one
@@ -60,7 +63,9 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: st
 
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
-    wanted = NewsFilter(limit, not every, circle)
+    if history and follow:
+        raise click.UsageError("--history and --follow cannot be used together", click.get_current_context())
+    wanted, peek = NewsFilter(limit, not every, circle, history), peek or history
     if follow:
         _follow(app, wanted, peek=peek)
         return
@@ -78,6 +83,8 @@ def news(app: App, follow: bool, peek: bool, every: bool, limit: int, circle: st
             app.note(
                 f"{count(found.left, 'more line')}" + ("; --limit N shows more" if peek else " next time")
             )
+    elif history:
+        app.note("the history is empty")
     else:
         app.note("nothing new" + ("" if found.looked is None else f"; you looked {ago(found.looked)}"))
         if not peek:

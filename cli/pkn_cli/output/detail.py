@@ -13,6 +13,7 @@ from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, columns, dim, display_width
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.threads import thread_lines
+from pkn_cli.output.verdicts import verdict_words
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.kinds import Kind
@@ -47,7 +48,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
         yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
         yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
-    yield from thread_lines(item.comments, one, every=every, decides=item.decides)
+    yield from thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
     fields = [*near_fields(item, every=every), *(record_fields(item) if every and not is_piped else ())]
     if lines := field_lines(fields, styled=dim):
         yield ""
@@ -88,6 +89,8 @@ def _about(item: ItemDetail) -> Iterator[str]:
     first, *others = _wrapped(" · ".join(filter(None, parts)))
     yield accent(reference) + dim(first.removeprefix(reference))
     yield from map(dim, others)
+    for verdict in item.verdicts:
+        yield from _wrapped(verdict_words(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else ""))
     if item.url:
         yield harmless(item.url)
     heads = ", ".join(map(item_ref, item.heads))

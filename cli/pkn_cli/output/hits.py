@@ -12,6 +12,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
+from pkn_cli.output.verdicts import verdict_words
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 
@@ -57,6 +58,7 @@ def _about(hit: Hit) -> list[str]:
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age(hit.time))
+    parts.extend(map(verdict_words, hit.verdicts[:1]))
     if not hit.confirmed:
         parts.append("phrase not confirmed")
     if hit.kind != "note":

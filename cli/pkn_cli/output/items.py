@@ -40,7 +40,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
             [
                 ref_of(item),
                 item.kind,
-                title_of(item.title),
+                "".join(f"[{harmless(one.mark)}] " for one in item.verdicts[:1]) + title_of(item.title),
                 author_of(item),
                 age(item.time),
                 size(item.size) if item.size else "",

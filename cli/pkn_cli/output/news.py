@@ -9,7 +9,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import author_of, ref_of, title_of
 from pkn_cli.output.references import author_name, chosen_readers, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
-from pkn_protocol.control.news import NewsLine, NewsReason
+from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 
@@ -30,7 +30,6 @@ _MANY = {
     NewsReason.QUESTION: "asks {count:,} questions,",
     NewsReason.PUBLISHED: "published {count:,} items,",
 }
-_REMARKS = {"answer": "answered", "reply": "answered you on", "rating": "rated", "share": "shared"}
 _MANY_REMARKS = {"rating": "{count:,} people rated", "share": "shared {count:,} items,"}
 
 
@@ -40,7 +39,7 @@ def print_news(line: NewsLine, number: str = "") -> None:
     `number` begins the line, and ends with spaces.
     """
     title = title_of(line.item.title)
-    said = line.shared.note if line.shared else line.comment.text if line.comment else ""
+    said = line.quote
     if said and not _is_rated(line):
         title = f"{clip(title, _COMMENTED_TITLE)}: {clip(title_of(said), _COMMENT)}"
     _print(
@@ -70,12 +69,14 @@ def _told(line: NewsLine) -> str:
         if count > 1:
             return f"{for_what}: {count:,} matches,"
         return f"{for_what}: {who} {'changed' if line.changed else 'published'}"
+    if line.mention:
+        return f"{who} mentioned you " + ("in" if count == 1 else f"{count:,} times,")
+    if line.reason is NewsReason.PUBLISHED and line.changed:
+        return f"{who} changed" + ("" if count == 1 else f" {count:,} items,")
     if count > 1:
         told = _MANY_REMARKS.get(line.remark, _MANY[line.reason]).format(count=count)
         return told if _is_rated(line) else f"{who} {told}"
-    if line.reason is NewsReason.PUBLISHED and line.changed:
-        return f"{who} changed"
-    return f"{who} {_REMARKS.get(line.remark, _ONE[line.reason])}"
+    return f"{who} {REMARK_ACTS.get(line.remark, _ONE[line.reason])}"
 
 
 def _is_rated(line: NewsLine) -> bool:

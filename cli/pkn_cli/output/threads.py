@@ -10,26 +10,33 @@ from pkn_cli.output.references import distance_name, item_ref, name_of
 from pkn_cli.output.terminal import bold, clip, columns, dim
 from pkn_cli.output.texts import text_lines
 from pkn_protocol.control.items import Comment
-from pkn_protocol.control.threads import in_threads, is_by_stranger, unfolded, without_decisions
+from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
+from pkn_protocol.control.verdicts import Verdict
 
 _INDENT = 2
 _MOST_DEPTH = 5
 
 
 def thread_lines(
-    comments: Sequence[Comment], one: str, *, every: bool, decides: bool = False
+    comments: Sequence[Comment],
+    one: str,
+    *,
+    every: bool,
+    verdicts: Sequence[Verdict] = (),
+    decides: bool = False,
 ) -> Iterator[str]:
     """Lay out comments with author, age and reference, and replies below them; `one` is the word for them."""
-    if not (comments := without_decisions(comments)):
+    ordered = list(in_threads(without_decisions(comments), verdicts))
+    if not (comments := [comment for _, comment in ordered]):
         return
     yield ""
     yield dim(f"── {count(len(comments), one)}")
-    ordered = list(in_threads(comments))
-    shown = {one.id for one in comments} if every else unfolded([comment for _, comment in ordered])
+    shown = {one.id for one in comments} if every else unfolded(comments)
+    shown.update(verdict.answer for verdict in verdicts if verdict.answer)
     for depth, comment in ordered:
         if comment.id in shown:
             yield ""
-            yield from _comment_lines(comment, min(depth, _MOST_DEPTH) * _INDENT)
+            yield from _comment_lines(comment, min(depth, _MOST_DEPTH) * _INDENT, standing(comment, verdicts))
             if decides and comment.suggestion is not None and comment.suggestion.state == "open":
                 yield dim(f"to accept it: pkn merge {item_ref(comment.id)}; or add --decline")
     if folded := [comment for comment in comments if comment.id not in shown]:
@@ -40,7 +47,7 @@ def thread_lines(
         yield dim(f"{count(len(folded), f'more {one}' if shown else one)}{by}: --all")
 
 
-def _comment_lines(comment: Comment, indent: int) -> Iterator[str]:
+def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     name = name_of(comment, own=comment.own)
     near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
@@ -48,6 +55,7 @@ def _comment_lines(comment: Comment, indent: int) -> Iterator[str]:
         *([] if near else [distance_name(comment.distance)]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
+        *filter(None, [label]),
         item_ref(comment.id),
     ]
     about = " · ".join(facts)

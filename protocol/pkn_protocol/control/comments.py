@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pkn_protocol.control.routes import NOTHING, Route
 
@@ -24,6 +24,14 @@ class SuggestedChange:
     tags_removed: tuple[str, ...] = ()
     is_edit: bool = False
     decision: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Mention:
+    """Words of a text, such as `@Ada`, and the did:key of the person whom they mean."""
+
+    text: str
+    person: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +55,10 @@ class Comment:
     voucher: str | None = None
     edited: int | None = None
     in_circle: bool = False
-    suggestion: SuggestedChange | None = None
+    mentions: tuple[Mention, ...] = field(default=(), kw_only=True)
+    mark: str | None = field(default=None, kw_only=True)
+    """As in `Verdict`. The item's `verdicts` say whether it counts."""
+    suggestion: SuggestedChange | None = field(default=None, kw_only=True)
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

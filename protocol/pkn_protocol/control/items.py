@@ -6,9 +6,11 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
+from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import NOTHING, Route, between
 from pkn_protocol.control.summaries import ParentNote
+from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.control.work import AttachmentOutcome, FormerReader, Work
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
@@ -308,6 +310,9 @@ class ItemDetail:
     """The item that has taken its place."""
     earlier: tuple[str, ...] = ()
     """The last versions of the items whose place it took. Old versions and comments are there."""
+    mentions: tuple[Mention, ...] = ()
+    verdicts: tuple[Verdict, ...] = ()
+    """The marks on this very text, newest first."""
 
 
 @dataclass(frozen=True, slots=True)

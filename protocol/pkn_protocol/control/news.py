@@ -10,12 +10,27 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.verdicts import mark_note
 
 DEFAULT_LINES = 100
 MOST_LINES = 1_000
 MOST_WATCHES = 100
 """Saved questions: each is looked at for whatever comes."""
 WATCH_NAME_CHARS = 64
+REMARK_ACTS = {
+    "answer": "answered",
+    "reply": "answered you on",
+    "rating": "rated",
+    "share": "shared",
+    "suggestion": "suggested a change to",
+    "edit": "edited",
+    "accepted": "accepted a change to",
+    "declined": "declined a change to",
+    "still-true": "confirmed",
+    "out-of-date": "marked as out of date",
+    "solved": "accepted an answer to",
+}
+"""The words between a name and a title, by `NewsLine.remark`."""
 
 
 class NewsReason(StrEnum):
@@ -42,6 +57,10 @@ class NewsLine:
     what was said: comment, answer, reply (to a comment of the user's), rating or share; later releases may
     add others. A rating has its `value`, 1 to 5. Programs that know no `remark` find the same in the text of
     `comment`. An entry of a feed has the reason `published`, and `feed` is the title of the feed.
+
+    Further remarks are suggestion, edit (one that needs no yes), accepted, declined, still-true, out-of-date
+    and solved. `mention`: the comment, or else this version, names the user. `personal`: the inbox counts
+    the line. In the history, `seen` is when it was read.
     """
 
     reason: NewsReason
@@ -55,6 +74,18 @@ class NewsLine:
     value: int | None = None
     heads: int = 1
     feed: str | None = None
+    mention: bool = False
+    personal: bool = False
+    seen: int | None = None
+
+    @property
+    def quote(self) -> str:
+        """The remark's own words, without those that a mark or a suggestion adds for older programs."""
+        if self.shared is not None:
+            return self.shared.note
+        if (said := self.comment) is None or self.remark in ("accepted", "declined"):
+            return ""
+        return said.suggestion.message if said.suggestion else mark_note(said.text, said.mark)
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,9 +207,12 @@ class WatchMatch(ItemSummary):
 
 @dataclass(frozen=True, slots=True)
 class NewsFilter:
+    """`seen`: list the history of news that were read instead, the latest first."""
+
     limit: int = between(1, MOST_LINES, DEFAULT_LINES)
     bundle: bool = True
     circle: str | None = None
+    seen: bool = False
 
 
 NEWS = Route("GET /v1/news", NewsFilter, News, "List the news")

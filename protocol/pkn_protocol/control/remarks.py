@@ -15,6 +15,10 @@ class CommentRequest:
     text: str
     reply_to: str | None = None
     answer: bool = False
+    mark: str | None = None
+    """As in `Verdict`; `text` may then be empty. A solved question's answer is `reply_to`."""
+    base: tuple[str, ...] = ()
+    """The versions that were read, from the item's `shown`. By default the mark is on the present text."""
 
 
 @dataclass(frozen=True, slots=True)

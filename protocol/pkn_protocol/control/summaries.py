@@ -6,10 +6,11 @@ milliseconds since the epoch, sizes bytes. `audience` is public, trusted, privat
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import Route, between
+from pkn_protocol.control.verdicts import Verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +43,7 @@ class ItemSummary:
     sources: tuple[str, ...]
     verified: bool
     doubted: bool
+    verdicts: tuple[Verdict, ...] = field(default=(), kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +70,8 @@ class ListFilter:
     unanswered: bool = False
     attachments: bool = True
     """Also the pictures and files that belong to a note."""
+    unconfirmed: bool = False
+    """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from pkn_protocol.control.items import Comment
+from pkn_protocol.control.verdicts import Verdict, mark_note
 
 MOST_VOUCHED = 3
 """Comments that are shown at first of all who are near only because others vouched for them.
@@ -16,13 +17,23 @@ One person may use many names, and several friends may have vouched for them.
 _FAR = 99
 
 
-def in_threads(comments: Sequence[Comment]) -> Iterator[tuple[int, Comment]]:
-    """Yield each comment with its depth: threads by distance and time, replies by time, as in `comments`."""
+def in_threads(
+    comments: Sequence[Comment], verdicts: Sequence[Verdict] = ()
+) -> Iterator[tuple[int, Comment]]:
+    """Yield each comment with its depth: threads by distance and time, replies by time, as in `comments`.
+
+    A solution's thread comes first. Marks without words of their own are left out, unless they were answered.
+    """
+    answered, solutions = {one.reply_to for one in comments}, {one.answer for one in verdicts}
+    comments = [
+        one for one in comments if not one.mark or mark_note(one.text, one.mark) or one.id in answered
+    ]
     known = {comment.id for comment in comments}
     replies = defaultdict[str | None, list[Comment]](list)
     for comment in reversed(comments):
         replies[comment.reply_to if comment.reply_to in known else None].append(comment)
     waiting = [(0, comment) for comment in sorted(replies[None], key=_distance, reverse=True)]
+    waiting.sort(key=lambda thread: thread[1].id in solutions)
     left = {comment.id: comment for comment in comments}
     while waiting or left:
         # Two edited comments may answer each other: one of them then begins the thread.
@@ -60,6 +71,13 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
             shown.add(comment.id)
     shown.update(further[: max(0, MOST_VOUCHED - len(through))])
     return shown
+
+
+def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
+    """Label the solution of a question, and a mark that does not count for the text that is shown."""
+    if any(one.answer == comment.id for one in verdicts):
+        return "solution"
+    return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
 
 
 def is_by_stranger(comment: Comment) -> bool:

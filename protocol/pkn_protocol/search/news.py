@@ -16,6 +16,8 @@ BUNDLE_ABOVE = 5
 class Reason(StrEnum):
     """The reasons for news in display order, the most personal first."""
 
+    MENTION = "mention"  # a text or comment that names the reader
+    ANSWER = "answer"  # an answer to the reader's question or comment, or a request to change their text
     VERSION = "version"  # another person's version of an item that the reader took part in
     COMMENT = "comment"  # a remark on such an item, from within the horizon
     CUTTING = "cutting"  # a cutting of such an item, from within the horizon
@@ -25,6 +27,8 @@ class Reason(StrEnum):
     FEED = "feed"  # an entry of a feed that the reader follows
 
 
+PERSONAL = frozenset(Reason) - {Reason.PUBLISHED, Reason.FEED, Reason.MATCH}
+"""The reasons that the inbox counts."""
 REMARKS = frozenset({"comment", "rating", "share"})
 """The kinds of remarks that may be news."""
 _PLACE = {reason: place for place, reason in enumerate(Reason)}
@@ -41,6 +45,8 @@ class Arrival:
     - `remark`: its kind, if it is no item.
     - `told_before`: it changes a remark that the reader has seen.
     - `feed`: it is an unseen feed entry.
+    - `mention`: it names the reader for the first time, and its author is near or a colleague.
+    - `answer`: it is a comment that is addressed to the reader.
     """
 
     own: bool
@@ -53,18 +59,22 @@ class Arrival:
     later: bool = False
     took_part: bool = False
     feed: bool = False
+    mention: bool = False
+    answer: bool = False
 
 
 def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     """Return why an arrival is news, apart from saved questions. Call `may_know` only if needed."""
     if arrival.own:
         return Reason.FEED if arrival.feed else None
+    if arrival.mention:
+        return Reason.MENTION
     if arrival.remark:
         # Any stranger can write remarks, so theirs are never news.
         if arrival.told_before or not arrival.near:
             return None
         if arrival.took_part:
-            return Reason.COMMENT
+            return Reason.ANSWER if arrival.answer else Reason.COMMENT
         return Reason.PUBLISHED if arrival.remark == "share" and arrival.trusted else None
     if arrival.later and arrival.took_part:
         return Reason.VERSION
@@ -84,6 +94,7 @@ class NewsPiece:
 
     `seq` is the order of arrival, and `time` the record's time in ms. `watches` are the matching saved
     questions. `remark` is the kind of a remark on `item`. `feed` is the number of an entry's feed.
+    `changed` marks an edit of an item that is not news itself.
     """
 
     seq: int
@@ -94,6 +105,7 @@ class NewsPiece:
     remark: str = ""
     item: Cid | None = None
     feed: int = 0
+    changed: bool = False
 
 
 @value_class
@@ -149,6 +161,8 @@ def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
             about = piece.item
         elif piece.reason is Reason.FEED:
             about = piece.feed
+        elif piece.reason is Reason.PUBLISHED:
+            about = piece.author, piece.changed
         groups[piece.reason, piece.remark, about].append(piece)
     lines: list[Line] = []
     for group in groups.values():

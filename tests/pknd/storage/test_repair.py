@@ -223,7 +223,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "item_name",
         *("record", "replaced", "link", "handle", "moved", "place", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
-        *("block", "own_file", "block_use", "erasure", "arrival", "news", "watch_match"),
+        *("block", "own_file", "block_use", "erasure", "arrival", "news", "seen_news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
         *("word", "uncounted_words"),
         *("whole_document", "document_words", "term_vector", "unread_document", "unread_comment", "rating"),

@@ -97,6 +97,8 @@ def test_the_most_personal_comes_first() -> None:
         NewsPiece(6, BEN, 50, Reason.COMMENT),
         NewsPiece(4, BEN, 10, Reason.VERSION),
         NewsPiece(7, BEN, 70, Reason.FEED, feed=1),
+        NewsPiece(8, BEN, 2, Reason.ANSWER),
+        NewsPiece(9, BEN, 1, Reason.MENTION),
     ]
     assert [line.newest.reason for line in lines_of(given_, limit=9).lines] == list(Reason)
 

@@ -136,7 +136,12 @@ def _finding(router: Router, to: Services) -> None:
     bind(query.QUERY, to.query.query)
     router.bind_any(discovering.WHO, to.discovering.who, whole=False)
     bind(discovering.RELATED, lambda ref, asked: to.discovering.related(ref, limit=asked.limit))
-    bind(news.NEWS, lambda asked: to.news.news(limit=asked.limit, bundled=asked.bundle, circle=asked.circle))
+    bind(
+        news.NEWS,
+        lambda asked: to.news.news(
+            limit=asked.limit, bundled=asked.bundle, circle=asked.circle, seen=asked.seen
+        ),
+    )
     bind(
         news.FOLLOW_NEWS,
         lambda asked: to.news.follow(limit=asked.limit, bundled=asked.bundle, circle=asked.circle),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from hashlib import blake2b
 from typing import Any
 
@@ -22,6 +23,8 @@ from pknd.base.errors import DomainError
 from pknd.faces.services import Services
 from pknd.faces.web.advice import way_on
 from pknd.faces.web.gate import Gate
+from pknd.faces.web.mentions import with_mentions
+from pknd.faces.web.news import entry
 from pknd.faces.web.pending import PendingFiles
 from pknd.faces.web.words import (
     AUDIENCES,
@@ -40,6 +43,7 @@ from pknd.formats.html.outline import outline
 from pknd.formats.html.renderer import Renderer
 
 COOKIE = web.RequestKey("cookie", str)
+UNREAD = web.RequestKey("unread", int)
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
@@ -110,9 +114,9 @@ class Near:
         return few([self.member(one) for one in people if self.me is None or one.id != self.me.id])
 
     def commenter(self, comment: Comment) -> Speaker:
-        return self.by_id(
-            comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
-        )
+        by = self.by_id(comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own)
+        # The list of people lacks the name that a colleague has in a circle.
+        return replace(by, name=comment.author_name) if by.far == 1 and not comment.author_claimed else by
 
 
 class Face:
@@ -147,6 +151,8 @@ class Face:
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": amounts.count,
             "way": way_on,
+            "news_entry": entry,
+            "with_mentions": with_mentions,
             "in_words": in_words,
         }
         self._templates.globals |= {
@@ -190,6 +196,7 @@ class Face:
         text = self._templates.get_template(template).render(
             here=request.path,
             admitted=COOKIE in request,
+            unread=request.get(UNREAD, 0),
             token=self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )

@@ -74,7 +74,7 @@ async def _seen(request: web.Request) -> web.StreamResponse:
     if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
     await face.services.news.seen(int(upto))
-    return go_to("/")
+    return go_to("/inbox" if "inbox" in fields else "/")
 
 
 async def _questions(face: Face) -> list[ItemSummary]:

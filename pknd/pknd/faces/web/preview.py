@@ -46,6 +46,7 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     draft = await face.services.items.links.draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
     warnings: list[str] = []
+    warnings += await face.services.items.mentions.warnings(text, values.get("to", ""), item=ref or "")
     pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
     pending |= {file.name: file.key for file in files}
 

@@ -15,6 +15,7 @@ from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.inbox import read_entries
 from pknd.faces.web.linked_texts import CommentLinks, clean, links_of_item, with_embeds
 from pknd.faces.web.threads import threads
 from pknd.faces.web.trees import tree_around
@@ -63,7 +64,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         claimed=detail.author_claimed,
         own=detail.trust is Trust.SELF,
     )
-    everybody = threads(detail.comments, near)
+    await read_entries(request, detail.item)
+    everybody = threads(detail.comments, near, detail.verdicts)
     return face.page(
         request,
         "item.html",

@@ -14,11 +14,12 @@ from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagReques
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.library.authoring.remarks import PASSES_ON
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/items/{item}/comments", _about(_comment)),
+        web.post("/items/{item}/comments", _comment),
         web.post("/items/{item}/rating", _about(_rate)),
         web.post("/items/{item}/tags", _about(_tag)),
         web.post("/items/{item}/share", _share),
@@ -43,13 +44,19 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     return handle
 
 
-async def _comment(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+async def _comment(sent: web.Request) -> web.StreamResponse:
+    face, ref = sent.app[FACE], sent.match_info["item"]
+    fields = await face.form(sent)
     if edited := field(fields, "edit"):
-        await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
-        return f"c-{edited}"
-    request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
-    written = await face.services.remarks.comment(ref, request)
-    return f"c-{written.id}"
+        changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
+        name, warnings = edited, changed.warnings
+    else:
+        request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
+        written = await face.services.remarks.comment(ref, request)
+        name, warnings = written.id, written.warnings
+    # The form has said who reads the comment. Other warnings stand at the top of the page.
+    warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
+    return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)
 
 
 async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:

@@ -16,12 +16,14 @@ from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
 from pknd.faces.web import (
     arriving,
+    asking,
     circles,
     collections,
     devices,
     editing,
     feeds,
     home,
+    inbox,
     invitations,
     linked_texts,
     machine,
@@ -35,6 +37,7 @@ from pknd.faces.web import (
     sharing,
     sources,
     suggestions,
+    verdicts,
     versions,
     writing,
 )
@@ -77,11 +80,16 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 def application(face: Face, acts: Acts) -> web.Application:
     """All pages of a face; `acts` finishes what changes something."""
-    made = web.Application(middlewares=[_guarded, _errors_as_pages], client_max_size=_FORM_BYTES)
+    made = web.Application(
+        middlewares=[_guarded, _errors_as_pages, inbox.counted], client_max_size=_FORM_BYTES
+    )
     made[FACE] = face
     made.on_response_prepare.append(_with_headers)
     faces = (
         home,
+        inbox,
+        asking,
+        verdicts,
         searching,
         reading,
         linked_texts,

@@ -42,6 +42,7 @@ from pknd.library.authoring.link_tables import (
 from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.link_titles import Origin
 from pknd.library.authoring.media import described, keep_text
+from pknd.library.authoring.mentions import with_mentions
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
 from pknd.social.people.service import People
@@ -235,6 +236,7 @@ class Publisher:
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
         body = self._with_links(self._with_page(self._with_lasting(body, draft), draft), draft)
+        body = with_mentions(body, captured, draft.audience, self.people)
         audience = None if epoch is None else draft.audience
         record, wire = self._sign(
             captured.kind.value,

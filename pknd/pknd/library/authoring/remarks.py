@@ -13,10 +13,11 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.verdicts import MARK_TEXTS, mark_note
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import Insertion
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -27,10 +28,16 @@ from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.bookmarks import is_feed_entry, note_of
 from pknd.library.authoring.drafts import note_on_hidden
 from pknd.library.authoring.hidden import as_written, split
+from pknd.library.authoring.joined import joined_heads
 from pknd.library.authoring.link_warnings import comment_warnings
+from pknd.library.authoring.mentions import (
+    comment_mentions,
+    without_petnames,
+)
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import find_item, find_record
+from pknd.library.authoring.references import find_item, find_record, split_version
+from pknd.library.authoring.verdicts import base_of_mark, verdicts_on
 from pknd.library.authoring.web_pages import entry_page
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC
@@ -41,7 +48,10 @@ from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.remarks import name_of, own_remarks
 
 RATINGS = range(1, 6)
+PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
 _TITLE_CHARS = 60
+_REPEAT_MS = 60_000
+"""The same verdict within this time is a double click."""
 
 
 class Remarks:
@@ -61,7 +71,8 @@ class Remarks:
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
         """Comment on an item, or answer a comment that `ref` or the request names."""
-        text = _checked_text(request.text, "comment")
+        text = request.text if request.mark is None else _with_mark(request.text, request.mark)
+        text = _checked_text(without_petnames(self._people.view, text), "comment")
 
         def find(db: sqlite3.Connection) -> tuple[Held, Cid]:
             held = find_record(db, ref)
@@ -88,7 +99,30 @@ class Remarks:
                 f"{_called(held)} is a {held.record.kind}, not a question",
                 NextStep(Step.COMMENT, {"item": ref}),
             )
+        if request.mark is not None:
+            base, store = request.base, self._env.store
+            if not base and split_version(ref)[1] is None:
+                joined = await store.read(lambda db: joined_heads(db, store.files, held))
+                base = tuple(map(cid_text, joined.ids)) if joined else ()
+            return await self._mark(held, Comment(about, text), request.mark, base)
         return await self._write(held, "comment", Comment(about, text))
+
+    async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
+        """Write a verdict, unless it repeats the newest one, which the user gave a moment ago."""
+        view, now = self._people.view, self._env.now()
+
+        def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
+            base = base_of_mark(db, held, body.about, mark, named, view.me)
+            last = next(iter(verdicts_on(db, held, view, base)), None)
+            recent = (
+                get(db, parse_cid(last.id)) if last and last.own and now - last.time < _REPEAT_MS else None
+            )
+            return replace(body, mark=mark, base=base), recent
+
+        marked, recent = await self._env.store.read(work)
+        if recent is not None and recent.shown and recent.record.body == marked:
+            return self._told(recent.record, held, unchanged=True)
+        return await self._write(held, "comment", marked)
 
     async def edit(self, held: Held, request: EditRequest) -> Published:
         """Write the next version of a comment; `held` is its current one."""
@@ -105,12 +139,13 @@ class Remarks:
             raise DomainError(
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
             )
-        text = _checked_text(request.text, "comment")
+        text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
+        text = _checked_text(without_petnames(self._people.view, text, before=body.text), "comment")
         item = await self._env.store.read(lambda db: find_item(db, cid_text(record.item_id)))
         if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):
             said = self._told(record, item, unchanged=True)
         else:
-            said = await self._write(item, "comment", Comment(body.about, text), earlier=record)
+            said = await self._write(item, "comment", replace(body, text=text), earlier=record)
         return Published(
             id=said.id,
             kind=said.kind,
@@ -241,6 +276,13 @@ class Remarks:
                 )
             body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
             await asyncio.to_thread(_check_secret, text, readers)
+        warnings = note_on_hidden(len(hidden))
+        if isinstance(body, Comment):
+            keys, unreached = await self._env.store.read(
+                partial(comment_mentions, view=self._people.view, item=held.record.item_id, text=body.text)
+            )
+            body = replace(body, mentions=keys)
+            warnings += unreached
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
         replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
@@ -251,7 +293,7 @@ class Remarks:
         if isinstance(body, Comment):
             check = partial(comment_warnings, view=self._people.view, about=held.record, text=body.text)
             told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
-        return replace(told, warnings=(*told.warnings, *note_on_hidden(len(hidden))))
+        return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
         """Retract all versions of the user's remarks of one kind on an item."""
@@ -274,7 +316,7 @@ class Remarks:
         )
         if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
             name, _ = view.name(author)
-            warnings.append(f"{name} gets it, and passes it on with your name to all who can read the item")
+            warnings.append(f"{name} {PASSES_ON}")
         return Remark(
             id=cid_text(record.id),
             kind=record.kind,
@@ -300,6 +342,13 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
     if first.record.author == view.me or name_in(first.record.audience) is not None:
         return first.record.audience
     return circle_of_one(first.record.author)
+
+
+def _with_mark(text: str, mark: str) -> str:
+    """Begin a text with the words of its mark, which are all that released programs show of it."""
+    if mark not in MARK_TEXTS:
+        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
+    return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"
 
 
 def _current(own: Sequence[Held]) -> Record | None:

@@ -4,17 +4,22 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from pkn_protocol.control.items import (
     Comment,
+    ItemDetail,
     RatingBy,
     Ratings,
     ShareBy,
     TagBy,
 )
+from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pknd.library.authoring.hidden import as_written
+from pknd.library.authoring.mention_names import mentions_in
+from pknd.library.authoring.verdicts import verdicts_on
 from pknd.library.items.suggestions import with_suggestions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.drops import dropped_versions
@@ -75,9 +80,25 @@ def comments_of(
             voucher=None if voucher in (None, author) else did_key(voucher),
             edited=None if record.id == name else record.time,
             in_circle=record.audience in view.circles,
+            mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
+            mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
         )
         shown.append(comment)
     return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))
+
+
+def with_marks(
+    db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
+) -> ItemDetail:
+    """Add the mentions in a text and the verdicts on it. The text stands for the `shown` versions."""
+    keys = {
+        key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
+    }
+    return replace(
+        detail,
+        mentions=mentions_in(view, detail.text, keys, shown[0].record.audience),
+        verdicts=verdicts_on(db, shown[0], view, [one.record.id for one in shown]),
+    )
 
 
 def ratings_of(said: Remarks, view: PeopleView) -> Ratings:

@@ -42,6 +42,7 @@ from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.edit import edited, links_after
 from pknd.library.authoring.editors import way_to_edit
 from pknd.library.authoring.file_merges import merge_with_edits
+from pknd.library.authoring.mentions import Mentions
 from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Draft, Publisher
@@ -53,6 +54,7 @@ from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.sources import file_of, note_on_edit
 from pknd.library.authoring.successors import continued, note_on_others, notes_on_past
 from pknd.library.authoring.typed_folders import given_folder
+from pknd.library.authoring.verdicts import unconfirmed
 from pknd.library.authoring.web_pages import PageFetcher, WebPage
 from pknd.library.items.bookmarks import BookmarkList
 from pknd.library.items.content_reader import ContentReader
@@ -62,7 +64,7 @@ from pknd.library.items.history import history_of
 from pknd.library.items.joined import joined_payload, read_joined, with_joined
 from pknd.library.items.linking import Linking
 from pknd.library.items.media import Media
-from pknd.library.items.remarks import comments_of
+from pknd.library.items.remarks import comments_of, with_marks
 from pknd.library.items.suggesting import suggest
 from pknd.library.items.suggestions import with_editors
 from pknd.library.items.summaries import Holders, summary_of
@@ -113,6 +115,7 @@ class Items:
         self._config = config
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
         self.links = Linking(env.store, people)
+        self.mentions = Mentions(env, people)
         self._related = related
         self._media = media
         self._pages = pages
@@ -126,6 +129,7 @@ class Items:
         default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
+        request = replace(request, text=await self.mentions.publishable(request.text))
         page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             page = await self._pages.fetch(request.url)
@@ -176,6 +180,8 @@ class Items:
         named = await store.read(lambda db: find_record(db, ref))
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, request)
+        if not is_suggested:
+            request = replace(request, text=await self.mentions.publishable(request.text, ref))
         view = self._people.view
         if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
             return await suggest(self._env, self._publisher, self.contents, named, request)
@@ -233,7 +239,7 @@ class Items:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> ItemList:
-            found = listed(
+            found = (partial(unconfirmed, view=view) if wanted.unconfirmed else listed)(
                 db,
                 _filter(db, wanted, view, self._env),
                 limit=wanted.limit + 1,
@@ -274,6 +280,7 @@ class Items:
                 db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
             )
             detail = with_editors(db, held, detail, view)
+            detail = with_marks(db, detail, joined.versions if joined else [held], view)
             path = file_of(db, held.record.item_id)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
@@ -348,6 +355,8 @@ class Items:
         if record.item is not None:
             notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
         audience = record.audience or PUBLIC
+        if not unchanged:
+            notes += await self.mentions.warnings_on(record)
         if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
             notes = (*notes, warning)
         view = self._people.view

@@ -19,6 +19,7 @@ from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.excerpts import clipped
 from pknd.library.authoring.edit import edited
 from pknd.library.authoring.joined import Joined
+from pknd.library.authoring.mentions import comment_mentions, without_petnames
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.remarks import audience_of_remark
 from pknd.library.authoring.secret_check import check_secret
@@ -67,8 +68,14 @@ async def suggest(
         if old := await fetch_joined(store, contents, [held], 0):
             request = replace(request, text=old.text, title=request.title or old.title)
     audience = await store.read(lambda db: audience_of_remark(db, held, view))
+    request = replace(request, message=without_petnames(view, request.message))
+    keys, unreached = await store.read(
+        lambda db: comment_mentions(db, view, item, without_comments(request.message))
+    )
     body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience)
-    record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
+    record, _ = await publisher.write_record(
+        "comment", replace(body, mentions=keys), audience=audience, item=item
+    )
     name, readers = view.name(owner)[0], held.record.audience or PUBLIC
     waits = (
         f"your suggestion waits for {name} to accept it; all readers of the text can see it"
@@ -83,7 +90,7 @@ async def suggest(
         0,
         audience_label(view, readers),
         cid_text(item),
-        warnings=(waits, *notes),
+        warnings=(waits, *notes, *unreached),
     )
 
 

@@ -10,6 +10,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pknd.formats.capture.excerpts import shown_excerpt
+from pknd.library.authoring.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.circles import PUBLIC
@@ -66,6 +67,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         sources=holders.of(record.author, have=have),
         verified=True,
         doubted=record.author in view.doubted,
+        verdicts=verdicts_on(db, held, view),
     )
 
 

@@ -24,6 +24,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, fields_of, summary_of
+from pknd.library.news.addressed import is_answer, is_new_mention, other_wordings
 from pknd.library.news.questions import Question, Questions
 from pknd.library.search.texts import Texts
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -31,7 +32,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
-from pknd.storage.store.news.unread import FoundNews, last_look, put_news
+from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, Held, get, get_row
 from pknd.storage.store.records.relayed import passed_on_by
@@ -250,12 +251,16 @@ class Gatherer:
         if remark and not near:
             # Readers of a sealed item may be strangers to each other, but not to its author.
             near = not passed_on_by(db, came.rowid).isdisjoint(view.distances)
+        held = get_row(db, came.rowid) if remark or came.mentions else None
+        is_known = near or came.author in view.companions
         arrival = Arrival(
             own=came.author == view.me,
             trusted=in_circle or came.author in trusted,
             near=near,
             remark=remark,
-            told_before=bool(remark) and near and _was_told(db, came),
+            told_before=bool(remark) and near and held is not None and was_seen(db, other_wordings(db, held)),
+            mention=is_known and held is not None and is_new_mention(db, held, view.me),
+            answer=near and held is not None and is_answer(db, held, view.me),
             cutting=near and came.derived and _is_cutting_of_mine(db, came, view.me),
             question=came.kind == "question",
             later=came.later,
@@ -301,15 +306,6 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool =
         (item, me),
     ).fetchone()
     return row is not None
-
-
-def _was_told(db: sqlite3.Connection, came: Came) -> bool:
-    """Tell whether a remark changes one that was here when the user looked last."""
-    looked, held = last_look(db), get_row(db, came.rowid)
-    if looked is None or held is None:
-        return False
-    before = (get(db, cid) for cid in held.record.replaces)
-    return any(one is not None and one.received <= looked for one in before)
 
 
 def _match(

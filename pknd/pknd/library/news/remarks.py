@@ -6,8 +6,10 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.control.items import Comment, ShareBy
+from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
 from pknd.library.items.remarks import comments_of, named, shares_of
 from pknd.social.trust.view import PeopleView
@@ -30,12 +32,18 @@ NO_REMARK = ToldRemark()
 def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view: PeopleView) -> ToldRemark:
     """Word a comment, rating or share; `about` are the versions of its item."""
     match held.record.body:
-        case model.Comment(answered):
+        case model.Comment(answered, mark=mark):
             [comment] = comments_of(db, [held], view, versions={one.record.id for one in about})
             kind = "answer" if about[0].record.kind == "question" else "comment"
             if comment.reply_to is not None:
                 other = get(db, answered)
                 kind = "reply" if other is not None and other.record.author == view.me else "comment"
+            if comment.suggestion is not None:
+                kind = "edit" if comment.suggestion.is_edit else "suggestion"
+            elif mark in (STILL_TRUE, OUT_OF_DATE) or (
+                mark in (SOLVED, ACCEPTED, DECLINED) and held.record.author == about[-1].record.author
+            ):
+                kind = mark
             return ToldRemark(kind, comment)
         case model.Rating(_, value):
             return ToldRemark("rating", _in_words(held, f"{value} of 5", view), value=value)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
+from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import (
@@ -20,11 +21,13 @@ from pkn_protocol.control.news import (
     WatchRequest,
 )
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import did_key
-from pkn_protocol.search.news import BUNDLE_ABOVE, Reason, lines_of
+from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, lines_of
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.news.addressed import mentions
 from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.members import member_changes
 from pknd.library.news.new_trusters import new_friends, new_trusters
@@ -34,11 +37,22 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import last_arrival
-from pknd.storage.store.news.unread import Unseen, count_unseen, last_look, mark_seen, unseen
+from pknd.storage.store.news.unread import (
+    Unseen,
+    count_unseen,
+    has_news,
+    last_look,
+    mark_item_seen,
+    mark_seen,
+    seen_news,
+    unseen,
+)
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.sources.feeds import feed_of
 
 _PATIENCE_SECONDS = 2.0
@@ -62,10 +76,40 @@ class NewsFeed:
         self._holders = holders
         self._config = config
 
-    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News:
-        """List the news; they stay news until they are marked as seen."""
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
+        """List the news; they stay news until they are marked as seen. `seen` lists those instead."""
+        if seen:
+            return await self._history(limit, bundled, circle)
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
         return await self._told(limit, bundled, circle, after=0)
+
+    async def personal(self, *, limit: int, bundled: bool) -> list[NewsLine]:
+        """List the unread entries of the inbox, the most personal first."""
+        view, holders, now = self._people.view, self._holders(), self._env.now()
+
+        def work(db: sqlite3.Connection) -> list[NewsLine]:
+            lines = _grouped(unseen(db, now=now, personal=True), bundled)
+            return [_line(db, one, count, view, holders) for one, count in lines[:limit]]
+
+        return await self._env.store.read(work)
+
+    async def unread(self) -> int:
+        """Count these entries. Many of a kind by one person count once."""
+        now = self._env.now()
+        return await self._env.store.read(lambda db: len(_grouped(unseen(db, now=now, personal=True), True)))
+
+    async def opened(self, item: str) -> bool:
+        """Mark the news about an item as seen; return whether there were any."""
+        cid, now = parse_cid(item), self._env.now()
+        if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
+            return False
+        try:
+            await self._env.store.write(lambda db: mark_item_seen(db, cid, now=now))
+        except DiskFull as error:
+            # A full disk must not keep the user from reading. The entries stay unread.
+            log.failure("news.not_marked", error)
+            return False
+        return True
 
     async def follow(
         self, *, limit: int, bundled: bool, circle: str | None = None
@@ -197,6 +241,18 @@ class NewsFeed:
     def _audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
 
+    async def _history(self, limit: int, bundled: bool, circle: str | None) -> News:
+        view, holders, now = self._people.view, self._holders(), self._env.now()
+
+        def work(db: sqlite3.Connection) -> News:
+            found = seen_news(db, now=now, audience=self._audience(circle))
+            looks = groupby(found, key=lambda one: one.seen)
+            every = [line for _, together in looks for line in _grouped(list(together), bundled)]
+            lines = tuple(_line(db, one, count, view, holders) for one, count in every[:limit])
+            return News(lines, len(found), len(every) - len(lines), 0, last_look(db))
+
+        return await self._env.store.read(work)
+
     async def _told(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
@@ -220,6 +276,20 @@ class NewsFeed:
         return await self._env.store.read(work)
 
 
+def _grouped(found: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
+    """Arrange all news in lines, each as its newest piece and their number."""
+    by_seq, above = {one.piece.seq: one for one in found}, BUNDLE_ABOVE if bundled else None
+    told = lines_of([one.piece for one in found], limit=len(found), bundle_above=above)
+    return [(by_seq[line.newest.seq], line.count) for line in told.lines]
+
+
+def _released_reason(piece: NewsPiece) -> NewsReason:
+    """Return the nearest reason that released programs accept."""
+    if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
+        return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
+    return NewsReason(piece.reason.value)
+
+
 def _latest(news: News, before: int) -> int:
     """Return the time of the latest news of people."""
     times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
@@ -238,16 +308,19 @@ def _line(db: sqlite3.Connection, one: Unseen, count: int, view: PeopleView, hol
     about = versions(db, held.record.item_id)
     heads = [version for version in about if version.head and version.shown]
     is_entry = one.piece.reason is Reason.FEED
-    # Programs that know nothing of feeds know no such reason.
-    reason = NewsReason.PUBLISHED if is_entry else NewsReason(one.piece.reason.value)
+    reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
     feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
     if one.piece.remark:
-        remark, held = told_remark(db, held, about, view), heads[0]
+        remark, held = told_remark(db, current_remark(db, held), about, view), heads[0]
+    elif is_mention:
+        # Versions arrive in any order, and the later ones only repeat the mention.
+        writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
+        held = next((v for v in heads if v.record.author == writer.record.author), writer)
     return NewsLine(
         reason,
         summary_of(db, held, view, holders),
         count,
-        one.changed,
+        one.piece.changed,
         one.piece.watches if count == 1 or one.piece.reason is not Reason.MATCH else one.piece.watches[:1],
         remark.comment if reason is NewsReason.COMMENT else None,
         remark.shared,
@@ -255,6 +328,9 @@ def _line(db: sqlite3.Connection, one: Unseen, count: int, view: PeopleView, hol
         remark.value,
         len(heads),
         None if feed is None else feed[1],
+        mention=is_mention,
+        personal=one.piece.reason in PERSONAL,
+        seen=one.seen,
     )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
+from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.search.comments import comment_terms
@@ -40,7 +41,7 @@ def unread_comments(db: sqlite3.Connection) -> list[ReadComment]:
         if held is None or not isinstance(held.record.body, Comment):
             continue
         about = next((one.record.body for one in versions(db, held.record.item_id)), None)
-        text = held.record.body.text
+        text = mark_note(held.record.body.text, held.record.body.mark)
         terms = comment_terms(text, about if isinstance(about, Item) else None)
         classes = dict.fromkeys(terms.stems, 0)
         public = held.scope == PUBLIC_SCOPE

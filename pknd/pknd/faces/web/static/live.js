@@ -175,12 +175,20 @@ if (followed) {
     const text = await answer.text();
     if (answer.ok && mine === asked) take(new DOMParser().parseFromString(text, "text/html"));
   };
-  // Browsers open six connections to a host: tabs in the background must not keep theirs.
+  // Browsers open six connections to a host. So a tab asks for one digest when inbox.js tells of a change.
+  let again = false;
   const listen = () => {
-    events?.close();
-    events = document.hidden ? null : new EventSource(followed.dataset.events);
-    events?.addEventListener("message", changed);
+    again = Boolean(events);
+    if (events || document.hidden) return;
+    events = new EventSource(followed.dataset.events);
+    events.onmessage = events.onerror = (event) => {
+      events.close();
+      events = null;
+      if (event.data) changed(event);
+      if (again) listen();
+    };
   };
+  document.addEventListener("pkn:changed", listen);
   document.addEventListener("visibilitychange", listen);
   listen();
 }

@@ -29,7 +29,7 @@ def last_arrival(db: sqlite3.Connection) -> int:
 class Came:
     """An arrival with its record's columns.
 
-    `later` marks a later version, and `derived` a possible cutting.
+    `later` marks a later version, `derived` a possible cutting, and `mentions` possible mentions.
     """
 
     seq: int
@@ -42,13 +42,14 @@ class Came:
     head: bool
     shown: bool
     derived: bool = False
+    mentions: bool = False
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
         "SELECT seq, record, author, kind, item, time, item <> id, head, shown,"
-        " instr(block, CAST('derived_from' AS BLOB)) FROM arrival"
+        " instr(block, CAST('derived_from' AS BLOB)), instr(block, CAST('mentions' AS BLOB)) FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )

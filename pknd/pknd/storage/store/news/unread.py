@@ -1,4 +1,4 @@
-"""Unseen news, and the time of the last look (SPEC, On disk; Search, News)."""
+"""Unseen news, their history, and the time of the last look (SPEC, On disk; Search, News)."""
 
 from __future__ import annotations
 
@@ -8,16 +8,19 @@ from collections.abc import Sequence
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.search.news import NewsPiece, Reason
+from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import forget_arrivals
-from pknd.storage.store.records.lookup import IN_CIRCLE, Filter, filter_clauses
+from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
 from pknd.storage.store.rows import insert_found
 from pknd.storage.store.settings import get_setting, put_setting
 
 MOST_NEWS = 10_000
-"""Most unseen news kept. The oldest are dropped."""
+"""Most unseen news kept. The oldest are dropped, personal ones last."""
+MOST_SEEN = 1_000
+"""Personal news in the history, and as many others."""
+_PERSONAL = "coalesce(reason, '') IN ({})".format(", ".join(f"'{one}'" for one in sorted(PERSONAL)))
 _LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
@@ -28,20 +31,27 @@ _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 _STILL = (
     "CASE WHEN news.reason = 'version' OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
-    " OR (news.reason IN ('comment', 'cutting')"
+    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention')"
     f" AND (record.author IN (SELECT author FROM near) OR {PASSED_ON_BY_NEAR}))"
+    " OR (news.reason = 'mention' AND record.author IN (SELECT person FROM circle_member WHERE present))"
     f" OR (news.reason = 'feed' AND {_FEED} IS NOT NULL) THEN news.reason END"
 )
-# A later version counts as a change only if the first was seen. Remarks never do.
+# A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _CHANGED = (
     "record.head AND record.item <> record.id"
     " AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
-    " ON too.record = one.rowid WHERE one.id = record.item)"
+    " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
 )
-# This omits news from people no longer trusted, and matches of removed questions.
+# This omits news from people no longer trusted, matches of removed questions, and attachments.
 _TOLD = (
     f"({_STILL} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
+    f" AND (news.reason IS NOT 'published' OR {_IS_REMARK} OR {NO_ATTACHMENT}"
+    " OR record.rowid IN (SELECT record FROM watch_match))"
+    # An unread mention stands for the later versions of its text too.
+    " AND NOT (news.reason IS 'published' AND record.head AND record.item IN"
+    " (SELECT one.item FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
+    " WHERE too.reason = 'mention' AND one.kind <> 'comment'))"
 )
 
 
@@ -57,11 +67,11 @@ class FoundNews:
 
 @value_class
 class Unseen:
-    """News with its record's row. `changed` marks a later version of a seen item."""
+    """News with its record's row. In the history, `seen` is when it was read (ms)."""
 
     piece: NewsPiece
     rowid: int
-    changed: bool
+    seen: int | None = None
 
 
 def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -> None:
@@ -81,20 +91,25 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         [(number, one.rowid) for one in found for number in one.watches],
     )
     forget_arrivals(db, upto)
-    oldest = db.execute("SELECT seq FROM news ORDER BY seq DESC LIMIT 1 OFFSET ?", (MOST_NEWS,)).fetchone()
-    if oldest is not None:
-        db.execute("DELETE FROM news WHERE seq <= ?", oldest)
+    [count] = db.execute("SELECT count(*) FROM news").fetchone()
+    if count > MOST_NEWS:
+        db.execute(
+            f"DELETE FROM news WHERE seq IN (SELECT seq FROM news ORDER BY {_PERSONAL}, seq LIMIT ?)",  # noqa: S608
+            (count - MOST_NEWS,),
+        )
         _forget_matches(db)
 
 
-def unseen(db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None) -> list[Unseen]:
+def unseen(
+    db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None, personal: bool = False
+) -> list[Unseen]:
     """List the news after number `after` that are visible at `now` (ms), in order of arrival."""
     clause, values = _visible(now)
     rows = db.execute(
         "SELECT news.seq, record.rowid, record.author, record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED}"
-        f" FROM news JOIN record ON record.rowid = news.record WHERE news.seq > ?"
-        f" AND {clause} AND {_TOLD} AND {_FOR} ORDER BY news.seq",
+        f" FROM news CROSS JOIN record ON record.rowid = news.record WHERE news.seq > ?"
+        f" AND {_PERSONAL if personal else 1} AND {clause} AND {_TOLD} AND {_FOR} ORDER BY news.seq",
         (after, *values, audience),
     ).fetchall()
     names: dict[int, list[str]] = defaultdict(list)
@@ -107,9 +122,39 @@ def unseen(db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | 
         why = Reason.MATCH if reason is None else Reason(reason)
         if why in (Reason.PUBLISHED, Reason.FEED) and rowid in names:
             why = Reason.MATCH
-        piece = NewsPiece(seq, AuthorId(author), time, why, tuple(names[rowid]), remark, Cid(item), feed or 0)
-        found.append(Unseen(piece, rowid, bool(changed)))
+        piece = NewsPiece(
+            seq, AuthorId(author), time, why, tuple(names[rowid]), remark, Cid(item), feed or 0, bool(changed)
+        )
+        found.append(Unseen(piece, rowid))
     return found
+
+
+def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) -> list[Unseen]:
+    """List the history, the latest first. An entry stays when its record is edited."""
+    clause, values = _on_visible_item(now)
+    rows = db.execute(
+        f"SELECT seq, record.rowid, author, time, item, CASE WHEN {_IS_REMARK} THEN kind ELSE '' END,"  # noqa: S608
+        f" reason, item <> id AND NOT {_IS_REMARK}, coalesce({_FEED}, 0), seen"
+        " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
+        f" WHERE understood AND {clause} AND {_FOR} ORDER BY seen DESC",
+        (*values, audience),
+    )
+    return [
+        Unseen(NewsPiece(seq, author, time, Reason(why), (), remark, item, feed, bool(changed)), rowid, seen)
+        for seq, rowid, author, time, item, remark, why, changed, feed, seen in rows
+    ]
+
+
+def was_seen(db: sqlite3.Connection, records: Sequence[Held]) -> bool:
+    """Tell whether one of these records was read, or was here at the last look and is not unread."""
+
+    def is_in(table: str, one: Held) -> bool:
+        return bool(db.execute(f"SELECT 1 FROM {table} WHERE record = ?", (one.rowid,)).fetchone())  # noqa: S608
+
+    return any(
+        is_in("seen_news", one) or (one.received <= (last_look(db) or 0) and not is_in("news", one))
+        for one in records
+    )
 
 
 def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
@@ -126,24 +171,54 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 def _visible(now: int) -> tuple[str, list[object]]:
     """Build SQL for visible items and remarks on them."""
     items, values = filter_clauses(Filter(now=now))
-    about, more = filter_clauses(Filter(now=now))
-    remarks = (
-        f"{_IS_REMARK} AND record.shown AND (record.expires IS NULL OR record.expires > ?)"  # noqa: S608
-        " AND record.time <= ? AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-        " AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND "
-    )
+    about, more = _on_visible_item(now)
+    # A mention is told once, so it must outlast its version.
+    others = f"({_IS_REMARK} OR news.reason = 'mention') AND record.shown AND {about}"
+    return f"(({items}) OR ({others}))", [*values, *more]
+
+
+def _on_visible_item(now: int) -> tuple[str, list[object]]:
+    about, values = filter_clauses(Filter(now=now))
     shown = about.replace("record.", "one.")
-    return f"(({items}) OR ({remarks}{shown})))", [*values, now, now + MOST_AHEAD_MS, *more]
+    clause = (
+        "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"  # noqa: S608
+        " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+        f" AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {shown})"
+    )
+    return clause, [now, now + MOST_AHEAD_MS, *values]
+
+
+def has_news(db: sqlite3.Connection, item: Cid, *, now: int) -> bool:
+    found = "SELECT 1 FROM record CROSS JOIN news ON news.record = record.rowid WHERE item = ? AND time <= ?"
+    return db.execute(found, (item, now + MOST_AHEAD_MS)).fetchone() is not None
+
+
+def mark_item_seen(db: sqlite3.Connection, item: Cid, *, now: int) -> None:
+    """Mark the news about one item as seen."""
+    _move_to_history(db, "record.item = ?", [item], now)
+
+
+def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object], now: int) -> None:
+    chosen = f"FROM news JOIN record ON record.rowid = news.record WHERE {which} AND +record.time <= ?"
+    values = [*values, now + MOST_AHEAD_MS]
+    clause, more = _visible(now)
+    db.execute(
+        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen)"
+        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ? {chosen} AND {clause} AND {_TOLD}",
+        (now, *values, *more),
+    )
+    db.execute(f"DELETE FROM news WHERE seq IN (SELECT seq {chosen})", values)  # noqa: S608
+    db.executemany(
+        f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({_PERSONAL}) = ?"  # noqa: S608
+        " ORDER BY seen DESC, seq DESC LIMIT -1 OFFSET ?)",
+        [(True, MOST_SEEN), (False, MOST_SEEN)],
+    )
+    _forget_matches(db)
 
 
 def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | None = None) -> None:
     """Mark news through `upto` as seen, except hidden ones dated in the future."""
-    db.execute(
-        "DELETE FROM news WHERE seq <= ?"  # noqa: S608
-        f" AND EXISTS (SELECT 1 FROM record WHERE rowid = news.record AND time <= ? AND {_FOR})",
-        (upto, now + MOST_AHEAD_MS, audience),
-    )
-    _forget_matches(db)
+    _move_to_history(db, f"seq <= ? AND {_FOR}", [upto, audience], now)
     if audience is None:
         put_setting(db, _LOOKED, str(now).encode("ascii"))
 

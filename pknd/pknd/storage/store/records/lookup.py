@@ -227,7 +227,9 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         clauses.append(
             f"record.kind = 'question' AND {BY_KNOWN} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
-            f" AND answer.author <> record.author AND {BY_KNOWN.replace('record.', 'answer.')})"
+            # The asker's own comment counts if it has the mark `solved`, here in CBOR.
+            " AND (answer.author <> record.author OR instr(answer.block, CAST('dmarkfsolved' AS BLOB)))"
+            f" AND {BY_KNOWN.replace('record.', 'answer.')})"
         )
     if not wanted.attachments:
         clauses.append(NO_ATTACHMENT)

@@ -1,0 +1,47 @@
+"""Help while the user types: people to mention, and answers to a question. This machine alone is asked."""
+
+from __future__ import annotations
+
+import re
+
+from aiohttp import web
+
+from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.query import QueryRequest, Scope
+from pknd.faces.web.face import FACE
+from pknd.library.search.second_try import final_result
+
+_TEXTS, _PEOPLE, _WORDS = 4, 3, 24
+_WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
+"""A question's signs are no operators of a query."""
+_MENTION = re.compile(r"@\S+")
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/complete/people", _people), web.get("/complete/question", _question)]
+
+
+async def _people(request: web.Request) -> web.StreamResponse:
+    typed, to, item = (request.query.get(name, "") for name in ("q", "to", "item"))
+    offers = await request.app[FACE].services.items.mentions.complete(typed, to, item=item)
+    return web.json_response(
+        [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in offers]
+    )
+
+
+async def _question(request: web.Request) -> web.StreamResponse:
+    face, services = request.app[FACE], request.app[FACE].services
+    words = " ".join(_WORD.findall(_MENTION.sub("", request.query.get("q", "").lower()))[:_WORDS])
+    if not any(map(str.isalnum, words)):
+        return web.Response(content_type="text/html")
+    result = await final_result(services.query.query(QueryRequest(words, limit=_TEXTS, scope=Scope.LOCAL)))
+    experts = (await services.discovering.who(WhoRequest(words))).people
+    people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
+    return face.page(
+        request,
+        "asking_hints.html",
+        near=await face.speakers(),
+        found=result.hits,
+        people=[(one, services.items.mentions.words_for(one.author)) for one in people[:_PEOPLE]],
+    )

@@ -1,0 +1,87 @@
+"""The inbox, its count on every page, and the one stream that keeps all open pages up to date."""
+
+from __future__ import annotations
+
+import json
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from pkn_protocol.control.news import MOST_LINES, NewsLine
+from pknd.faces.web.events import send_changes
+from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest
+from pknd.faces.web.news import entry
+
+_LINES, _NOTICES = 50, 20
+_NOTICE_CHARS = 200
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/inbox", _inbox), web.get("/inbox/events", _events), web.get("/inbox/unread", _unread)]
+
+
+@web.middleware
+async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Count the unread entries for the menu of a whole page."""
+    if COOKIE in request and request.headers.get("Sec-Fetch-Dest", "document") == "document":
+        request[UNREAD] = await request.app[FACE].services.news.unread()
+    return await handler(request)
+
+
+async def read_entries(request: web.Request, item: str) -> None:
+    """Mark the news about an item as read, unless another site or a prefetch asks for its page."""
+    news = request.app[FACE].services.news
+    is_own = request.headers.get("Sec-Fetch-Site", "none") in ("same-origin", "none")
+    if is_own and "Sec-Purpose" not in request.headers and await news.opened(item):
+        request[UNREAD] = await news.unread()
+
+
+async def _inbox(request: web.Request) -> web.StreamResponse:
+    face, every = request.app[FACE], "all" in request.query
+    feed = face.services.news
+    news = await feed.news(limit=MOST_LINES, bundled=True)
+    personal = await feed.personal(limit=MOST_LINES, bundled=not every)
+    return face.page(
+        request,
+        "inbox.html",
+        near=await face.speakers(),
+        personal=personal,
+        others=[line for line in news.lines if not line.personal],
+        upto=news.upto,
+        earlier=await feed.news(limit=MOST_LINES if every else _LINES, bundled=not every, seen=True),
+        every=every,
+        digest=digest((news.upto, news.total)),
+    )
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    async def current() -> str:
+        news = await request.app[FACE].services.news.news(limit=MOST_LINES, bundled=True)
+        return digest((news.upto, news.total))
+
+    return await send_changes(request, current)
+
+
+async def _unread(request: web.Request) -> web.StreamResponse:
+    """Send the count and the words for notifications, after every change of the store."""
+    face = request.app[FACE]
+
+    async def current() -> str:
+        unread = await face.services.news.unread()
+        lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
+        notices = [_notice(line) for line in lines]
+        return json.dumps({"commits": face.commits(), "unread": unread, "notices": notices})
+
+    return await send_changes(request, current)
+
+
+def _notice(line: NewsLine) -> dict[str, str]:
+    told, by = entry(line), line.comment or line.item
+    name = f"“{by.author_name}”" if by.author_claimed else by.author_name
+    return {
+        # A line that grows, as during an import, stays one notification.
+        "tag": digest(by.id if line.count == 1 else (by.author, line.reason, line.mention)),
+        "title": f"{name} {told.act} {line.item.title}",
+        "body": told.quote[:_NOTICE_CHARS],
+        "address": told.address if line.count == 1 else "/inbox",
+    }

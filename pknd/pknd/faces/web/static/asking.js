@@ -1,0 +1,36 @@
+// While a question is typed: texts that may answer it, and people who may know. Only this machine is asked.
+"use strict";
+
+{
+  const PAUSE_MS = 300;
+  const MOST_CHARS = 400;
+  const hints = document.querySelector("#asking");
+  const form = hints.closest("form");
+  const { title, text, kind } = form.elements;
+  let waiting = 0;
+  let asked = "";
+
+  const look = async () => {
+    const isQuestion = kind?.value === "question" || /[?？؟]\s*$/.test(title.value);
+    // With a title, nothing moves above the text while that is typed.
+    const words = isQuestion ? (title.value.trim() || text.value.trim()).slice(0, MOST_CHARS) : "";
+    if (words === asked) return;
+    asked = words;
+    const answer = words && (await fetch(`/complete/question?${new URLSearchParams({ q: words })}`));
+    const found = answer.ok ? await answer.text() : "";
+    if (words === asked) hints.innerHTML = found.trim();
+  };
+  form.addEventListener("input", () => {
+    clearTimeout(waiting);
+    waiting = setTimeout(look, PAUSE_MS);
+  });
+  hints.addEventListener("click", ({ target }) => {
+    const name = target.dataset.mention;
+    if (!name) return;
+    const end = text.value.length;
+    if (!text.value.includes(name)) text.setRangeText(`${/\S$/.test(text.value) ? " " : ""}${name} `, end, end, "end");
+    text.focus();
+    text.dispatchEvent(new Event("input", { bubbles: true }));
+  });
+  addEventListener("load", look);
+}

@@ -1,0 +1,140 @@
+"""Verdicts on a version or an answer, and the texts that lack one (SPEC, Records, Verdicts)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from contextlib import closing
+from itertools import islice
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
+from pkn_protocol.records.model import Comment
+from pknd.base.errors import DomainError
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    Filter,
+    Held,
+    filter_clauses,
+    get,
+    held_of_row,
+    versions,
+)
+from pknd.storage.store.records.remarks import REMARKS, current_remark, name_of
+
+YEAR_MS = 365 * 24 * 3600 * 1000
+_MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmark' AS BLOB))"
+"""SQL for comments that may have a mark. The bytes are the field's name in CBOR."""
+
+
+def verdicts_on(
+    db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
+) -> tuple[Verdict, ...]:
+    """List each person's verdict on a text, newest first. The text stands for the `shown` versions."""
+    item, is_question = held.record.item_id, held.record.kind == "question"
+    rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
+    if not rows:
+        return ()
+    base = set(shown or _read_as_one(db, held))
+    newest: dict[AuthorId, Verdict] = {}
+    for one in sorted(
+        map(held_of_row, rows), key=lambda one: (_time(db, one), one.record.time), reverse=True
+    ):
+        record, body, author = one.record, one.record.body, one.record.author
+        if not isinstance(body, Comment) or body.mark is None or author in newest or author in view.blocked:
+            continue
+        answer = None
+        if is_question:
+            if body.mark != SOLVED or author != held.record.author:
+                continue
+            if (answer := _answer(db, item, body)) is None:
+                # An earlier choice does not come back when the chosen answer is changed.
+                break
+        elif not (
+            body.mark in (STILL_TRUE, OUT_OF_DATE)
+            and set(body.base) == base
+            and (author in view.neighbours or record.audience in view.circles)
+        ):
+            continue
+        newest[author] = Verdict(
+            cid_text(name_of(record)),
+            did_key(author),
+            *view.name(author),
+            own=author == view.me,
+            time=_time(db, one),
+            mark=body.mark,
+            note=mark_note(body.text, body.mark),
+            answer=answer,
+        )
+    return tuple(newest.values())
+
+
+def _time(db: sqlite3.Connection, comment: Held) -> int:
+    """Date a verdict. Neither a new wording nor a clock that is ahead makes it younger."""
+    first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
+    return min(first.record.time, first.received)
+
+
+def _answer(db: sqlite3.Connection, question: Cid, mark: Comment) -> str | None:
+    found = get(db, mark.base[0]) if len(mark.base) == 1 else None
+    if found is None or not found.shown or (found.record.kind, found.record.item) != ("comment", question):
+        return None
+    return cid_text(name_of(found.record))
+
+
+def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
+    if not held.head:
+        return [held.record.id]
+    rows = db.execute("SELECT id FROM record WHERE item = ? AND +head AND shown", (held.record.item_id,))
+    return [cid for (cid,) in rows]
+
+
+def base_of_mark(
+    db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
+) -> tuple[Cid, ...]:
+    """Return the versions that a new mark is on: those `named`, `held` alone, or that of an answer.
+
+    Raises:
+        DomainError: the mark does not fit this item, or is not the user's to set.
+    """
+    is_question, answer = held.record.kind == "question", None if about == held.record.id else get(db, about)
+    if mark == SOLVED:
+        if not is_question or answer is None:
+            raise DomainError(ErrorCode.CONFLICT, "only an answer can solve a question", "name the answer")
+        if held.record.author != me:
+            raise DomainError(ErrorCode.NOT_YOURS, "only the person who asked can mark the solution")
+        return (current_remark(db, answer).record.id,)
+    if is_question or answer is not None:
+        raise DomainError(ErrorCode.CONFLICT, "this mark is not for questions or comments", "reply instead")
+    if not set(named) <= {cid_text(one.record.id) for one in versions(db, held.record.item_id)}:
+        raise DomainError(ErrorCode.CONFLICT, "the item has no such version", "read it again")
+    return tuple(sorted(set(map(parse_cid, named)) or [held.record.id]))
+
+
+def unconfirmed(
+    db: sqlite3.Connection, wanted: Filter, *, view: PeopleView, limit: int, before: tuple[int, int] | None
+) -> list[Held]:
+    """List as `listed` does the texts that are out of date, or neither changed nor confirmed for a year."""
+    clause, values = filter_clauses(wanted)
+    since = wanted.now - YEAR_MS
+    if before is not None:
+        clause, values = f"{clause} AND (record.time, record.rowid) < (?, ?)", [*values, *before]
+
+    def is_due(held: Held) -> bool:
+        newest = next(iter(verdicts_on(db, held, view)), None)
+        if newest is None:
+            return held.record.time < since
+        return newest.mark == OUT_OF_DATE or newest.time < since
+
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE {clause}"  # noqa: S608
+        f" AND ((kind IN ('note', 'page') AND time < ?) OR item IN (SELECT item FROM record WHERE {_MARKED}))"
+        " AND kind <> 'question' AND NOT EXISTS (SELECT 1 FROM record AS other WHERE other.item = record.item"
+        " AND +other.head AND other.shown AND (other.time, other.id) > (record.time, record.id))"
+        " ORDER BY record.time DESC, record.rowid DESC",
+        (*values, since),
+    )
+    with closing(rows):
+        return list(islice(filter(is_due, map(held_of_row, rows)), limit))

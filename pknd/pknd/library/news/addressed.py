@@ -1,0 +1,46 @@
+"""Arrivals that speak to the user: mentions, answers and suggestions (SPEC, Search, News)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.verdicts import OUT_OF_DATE
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Comment, Item
+from pknd.storage.store.news.unread import was_seen
+from pknd.storage.store.records.lookup import Held, get, get_row, versions
+from pknd.storage.store.records.remarks import name_of, remarks_named
+
+
+def mentions(held: Held, me: AuthorId) -> bool:
+    return isinstance(held.record.body, Item | Comment) and me in held.record.body.mentions
+
+
+def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
+    """Tell whether a record mentions the user, who has not been told by another version of it."""
+    if not mentions(held, me):
+        return False
+    if not isinstance(body := held.record.body, Item):
+        return not was_seen(db, [one for one in other_wordings(db, held) if mentions(one, me)])
+    others = (one for item in (held.record.item_id, *body.was) for one in versions(db, item))
+    return not any(one.shown and one.rowid < held.rowid and mentions(one, me) for one in others)
+
+
+def other_wordings(db: sqlite3.Connection, remark: Held) -> list[Held]:
+    """List the other versions of an edited remark."""
+    if not remark.record.replaces:
+        return []
+    rows = remarks_named(db, name_of(remark.record), remark.record.author)
+    return [one for rowid, _, _ in rows if rowid != remark.rowid and (one := get_row(db, rowid))]
+
+
+def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
+    """Tell whether a comment answers the user's question or comment, or asks them to change their text."""
+    if not isinstance(body := held.record.body, Comment):
+        return False
+    about = get(db, body.about)
+    if about is not None and about.record.kind in ("comment", "question"):
+        return about.record.author == me
+    if body.patch is None and body.mark != OUT_OF_DATE:
+        return False
+    return any(one.record.author == me for one in versions(db, held.record.item_id))

@@ -1,0 +1,60 @@
+"""The inbox with many tabs of a real browser, beside a friend who uses the terminal."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import Browser, expect
+
+from tests.support.chromium import Visit, chromium
+from tests.support.harness import WAIT_SECONDS, Node, running, trust_each_other, wait_for
+
+__all__ = ["chromium"]
+
+pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
+WAIT_MS = WAIT_SECONDS * 1000
+# No test can see the desktop.
+NOTED = "Notification = class extends Notification { constructor(t, o) { super(t, o); raised(t) } }"
+
+
+def test_eight_tabs_count_live_and_notify_once(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.connect(bruno)
+        trust_each_other(anna, bruno)
+        note = anna.publish("# The wind tunnel\n\nBook it a day ahead.")
+        visit, raised = Visit(chromium, bruno, permissions=["notifications"]), list[str]()
+        visit.context.expose_function("raised", lambda title: raised.extend([title]))
+        visit.context.add_init_script(NOTED)
+        tabs = [visit.context.new_page() for _ in range(8)]
+        for tab in tabs:
+            tab.goto(urljoin(visit.page.url, "/inbox"))
+        visit.page.close()
+        page = tabs[-1]
+        page.get_by_role("button", name="Turn on notifications").click()
+        expect(page.get_by_role("button", name="Turn off notifications")).to_be_visible()
+        anna.pkn("comment", note, "@Bruno is this right?")
+        for tab in tabs:
+            expect(tab).to_have_title("(1) Inbox – pkn", timeout=WAIT_MS)
+        tabs[0].close()
+        assert "Anna mentioned you in The wind tunnel" in bruno.run("news", "--peek").stdout
+        page.get_by_role("region", name="For you").get_by_role("link", name="The wind tunnel").click()
+        expect(tabs[1]).to_have_title("Inbox – pkn", timeout=WAIT_MS)
+        assert raised == ["Anna mentioned you in The wind tunnel"]
+        assert "mentioned you" in bruno.run("news", "--history").stdout
+
+        page.get_by_role("button", name="Still true").click()
+        wait_for("the verdict", lambda: "still true: Bruno" in anna.run("show", note).stdout)
+        anna.pkn("comment", note, "--out-of-date")
+        expect(page.locator(".verdict").first).to_contain_text("Out of date: Anna", timeout=WAIT_MS)
+        assert "out of date: Anna" in bruno.run("query", "tunnel").stdout
+        assert "The wind tunnel" in bruno.run("list", "--unconfirmed").stdout
+
+        page.goto(urljoin(page.url, "/write"))
+        page.fill("[name=title]", "How do I book the tunnel?")
+        page.get_by_role("button", name="Mention Anna").click()
+        expect(page.locator("[name=text]")).to_have_value("@Anna ")
+        expect(page.locator("#asking")).to_contain_text("a day ahead")
+        visit.close()
