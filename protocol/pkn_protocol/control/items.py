@@ -108,6 +108,8 @@ class Retracted:
     former_readers: tuple[FormerReader, ...] = ()
     archived: bool = False
     """Nothing is deleted, and `retraction` is the version with the notice."""
+    moved_to: str | None = None
+    """The item that has taken its place, and stays."""
 
 
 @dataclass(frozen=True, slots=True)

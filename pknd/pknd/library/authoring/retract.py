@@ -45,7 +45,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.moves import return_files
+from pknd.storage.store.records.moves import moved_to, return_files
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
@@ -91,6 +91,7 @@ class Retracting:
         await asyncio.gather(*map(self._retract, earlier))
         done = await self._retract(planned)
         await self._env.store.erase_traces()
+        new = await self._env.store.read(lambda db: moved_to(db, planned.item))
         return Retracted(
             done.id,
             done.retraction,
@@ -98,6 +99,7 @@ class Retracting:
             attachments=followed,
             former_readers=former,
             archived=done.archived,
+            moved_to=None if new is None else cid_text(new),
         )
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
@@ -110,8 +112,11 @@ class Retracting:
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
         if request.archive:
             planned = await self._sparing(planned)
-        if not (request.last_import or request.moved):
-            planned += await self._earlier(planned, archive=request.archive)
+        undone = await self._env.store.read(partial(_undone, request=request))
+        if not request.moved:
+            planned += await self._earlier(
+                [one for one in planned if one.item not in undone], archive=request.archive
+            )
         attachments = await self._attachments(planned)
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
@@ -132,9 +137,11 @@ class Retracting:
             return
         done: list[RetractedItem] = []
         yield Progress(0, len(planned))
-        for one in planned if request.moved or request.last_import else ():
-            if not one.archive:
-                await (self._keep_history(one.item) if request.moved else self._undo_move(one.item))
+        for one in planned:
+            if request.moved and not one.archive:
+                await self._keep_history(one.item)
+            elif one.item in undone and not one.archive:
+                await self._undo_move(one.item)
         followed = []
         # They come first: once a note is gone, a second call would not find them.
         for attachment in attachments:
@@ -293,6 +300,15 @@ class Retracting:
                 _instead_of_retracting(held),
             )
         return held
+
+
+def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
+    """Find the moved items of an import to undo. After their question, clients name all its ids instead."""
+    last = last_import(db)
+    items = () if last is None else last.items
+    if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
+        return {item for item in items if notices_before(db, item)}
+    return set()
 
 
 def _instead_of_retracting(held: Held) -> NextStep | str:

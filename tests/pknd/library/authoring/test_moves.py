@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -15,14 +16,18 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
-from pkn_protocol.control.work import ImportRequest, ImportSummary, RetractRequest
+from pkn_protocol.control.work import ImportRequest, ImportSummary, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.publisher import Draft
 from tests.support.authoring import friends, reaches, refused, seen
 from tests.support.inside import Inside, until_so
+from tests.support.machines import another_machine, join, meet
+from tests.support.page import Browser, anna, browser
 from tests.support.sharing import key
+
+__all__ = ["anna", "browser"]
 
 Pair = tuple[Daemon, Daemon]
 PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
@@ -142,7 +147,12 @@ async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
     assert [one.moves for one in (await imported(ann, tmp_path / "book", "public")).left] == [True, True]
     await lists(ben, "A:public", "B:public")
     assert (await seen(ben, old.id)).targets == {"b.md": (await seen(ben, "B")).item}
-    assert [one async for one in ann.library.items.retract_all(RetractRequest(last_import=True))]
+    [plan] = [
+        one async for one in ann.library.items.retract_all(RetractRequest(last_import=True, dry_run=True))
+    ]
+    assert isinstance(plan, RetractSummary)
+    named = RetractRequest(tuple(one.id for one in plan.items))
+    assert [one async for one in ann.library.items.retract_all(named)]
     await lists(ben, "A:trusted", "B:trusted")
     assert (await seen(ben, old.id)).targets == old.targets
 
@@ -185,3 +195,30 @@ async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path)
             assert secret not in records_of(cleo)
         assert b"qqblue" not in records_of(ben)
         await reaches(ann, await cleo.library.items.edit(note.id, EditRequest(text="# Tip\n\nBetter.")))
+
+
+async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_path: Path) -> None:
+    ann, laptop = anna.daemon, another_machine(anna)
+    await imported(ann, tmp_path / "notes", "private", a_md="# A")
+    await join(laptop, anna)
+    async with laptop.running() as other:
+        await meet(laptop, anna)
+        for had, now in (("private", "public"), ("public", "private")):
+            await reaches(other, await move(ann, "A", had))
+            await move(other, "A", now)
+            await lists(ann, f"A:{now}", *(["History of A:private"] if now == "private" else []))
+            done = await imported(ann, tmp_path / "notes", None, a_md=f"# A\n\nFor {now}.")
+            assert (done.by_audience, (await seen(ann, "A")).versions) == ({now: 1}, 2)
+
+
+async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:
+    anna.offset = 365 * 86_400_000
+    note = await write(anna.daemon, "# Plan\n\nSoon.", "private")
+    anna.offset = 0
+    address = f"/items/{note.id}/readers"
+    [plan] = re.findall(r'name="plan" value="(\w+)"', (await browser.send(address, to="trusted"))[1])
+    assert "will be for everybody" in (await browser.send(address, to="public", plan=plan))[1]
+    await lists(anna.daemon, "Plan:private")
+    await browser.send(address, to="trusted", plan=plan)
+    await lists(anna.daemon, "Plan:trusted")
+    assert "nothing was sent" in (await browser.send(f"/items/{note.id}/comments", text="To myself"))[1]
