@@ -60,6 +60,8 @@ def record_fields(item: ItemDetail) -> Iterator[Field]:
     yield "language", harmless(item.lang or "")
     yield "file", harmless(item.name or "")
     yield "links to", ", ".join(map(item_ref, item.links))
+    yield "earlier", ", ".join(map(item_ref, item.earlier))
+    yield "moved to", item_ref(item.moved_to) if item.moved_to else ""
     yield "signature", "good" if item.verified else "not checked"
 
 
