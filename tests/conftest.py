@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from pkn_system import system
 from tests.support.forking import Forks
 
 REPOSITORY = Path(__file__).resolve().parent.parent
@@ -57,9 +58,9 @@ def _lacks(what: str) -> str | None:
             None if shutil.which("miniupnpd") and shutil.which("nft") else "miniupnpd or nft is not installed"
         )
     if what == "root":
-        return None if os.geteuid() == 0 else "it needs root"
+        return None if system.user_id() == 0 else "it needs root"
     if what == "namespaces":
-        if os.geteuid() != 0 or not shutil.which("ip"):
+        if system.user_id() != 0 or not shutil.which("ip"):
             return "network namespaces need root and iproute2"
         probe = subprocess.run(["unshare", "--net", "ip", "netns", "list"], capture_output=True, check=False)
         return None if probe.returncode == 0 else "network namespaces do not work here"
@@ -84,6 +85,12 @@ def _lacks(what: str) -> str | None:
         name = what.removeprefix("collection:")
         return None if is_there(name) else f"{folder_of(name)} is absent (docs/performance.md)"
     raise ValueError(f"a test needs {what!r}, which tests/conftest.py does not know")
+
+
+if sys.platform == "win32":
+
+    def pytest_asyncio_loop_factories() -> dict[str, object]:
+        return {"selector": system.new_event_loop}
 
 
 def pytest_configure() -> None:

@@ -11,6 +11,7 @@ from pkn_cli.completing import COMPLETED
 from pkn_cli.context import WRITTEN, Answered, App
 from pkn_cli.failures import Failure
 from pkn_cli.referring import item, items, people, person
+from pkn_system import system
 
 Callback = Callable[..., None]
 # Parameters that also take a line number of the last list, by name.
@@ -28,6 +29,13 @@ _SHARING = frozenset(
 )
 
 
+def _expanded(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
+    """Expand `~` and wildcards in paths alone. click would do so in a comment or a query too."""
+    if isinstance(typed, tuple):
+        return tuple(path for word in typed for path in system.typed_paths(word))
+    return found[0] if typed and len(found := system.typed_paths(typed)) == 1 else typed
+
+
 class PknCommand(click.Command):
     """Command with `--json`. `prints` says what appears on stdout; `examples` can be run as they are."""
 
@@ -37,6 +45,8 @@ class PknCommand(click.Command):
         self.examples = tuple(examples)
         for parameter in self.params:
             parameter.callback = parameter.callback or _REFERENCES.get(parameter.name or "")
+            if isinstance(parameter.type, click.Path):
+                parameter.callback = parameter.callback or _expanded
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED.get(parameter.name or "", parameter.type)
         self.params.append(_json_option())

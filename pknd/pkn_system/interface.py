@@ -6,7 +6,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TextIO
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -66,6 +66,14 @@ class Files(ABC):
     def real_name(self, folder: Path, name: str) -> str:
         """Return a file's name in the letter case that the disk has."""
         return name
+
+    def allowed_name(self, name: str) -> str:
+        """Change a name without slashes as little as is needed to give it to a file."""
+        return name
+
+    def long_path(self, folder: Path) -> Path:
+        """Spell a folder so that paths below it may have any length."""
+        return folder
 
     def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
         """Tell whether an entry leads elsewhere, is downloaded when it is read, or is flagged as hidden."""
@@ -211,10 +219,31 @@ class Network(ABC):
         """Name the active firewalls. Their rules are for administrators to read."""
 
 
+class Manager(Protocol):
+    """Service of one home. `file` is where its description lies."""
+
+    @property
+    def file(self) -> Path: ...
+
+    def install(self, command: Sequence[str], errors: Path) -> None:
+        """Let the system run a command at each login; its standard error goes to a file."""
+
+    def remove(self) -> None: ...
+
+    def start(self) -> None: ...
+
+
 class Desktop(ABC):
-    service_manager: Literal["systemd", "launchd", "startup"]
+    service_manager: Literal["systemd", "launchd"] | None = None
     usual_data_folder: str | None = None
     """Where platformdirs puts a home unless it is told otherwise."""
+
+    def login_item(self, name: str) -> Manager | None:
+        """Return what starts a program at login on a system without a `service_manager`."""
+        return None
+
+    def is_terminal(self, stream: TextIO) -> bool:
+        return stream.isatty()
 
     def prepare_streams(self) -> None:
         """Make the standard streams take any character, and a terminal take escape sequences."""

@@ -49,6 +49,8 @@ class Node:
         self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
         self.network_namespace: str | None = None
         self.forks = Forks.current
+        self.python: tuple[str, ...] = (sys.executable,)
+        self.command: tuple[str, ...] = (str(PKN),)
 
     @property
     def log_path(self) -> Path:
@@ -73,7 +75,7 @@ class Node:
                 return
             prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
             self.process = subprocess.Popen(
-                [*prefix, sys.executable, "-m", "pknd", *arguments],
+                [*prefix, *self.python, "-m", "pknd", *arguments],
                 stderr=log,
                 stdout=log,
                 env=self.environment,
@@ -94,7 +96,10 @@ class Node:
             return 0.0
         began = time.monotonic()
         with contextlib.suppress(ProcessLookupError):
-            self.process.send_signal(signal.SIGTERM)
+            if sys.platform == "win32":
+                self.run("down")
+            else:
+                self.process.send_signal(signal.SIGTERM)
         self.process.wait(10)
         self.process = None
         return time.monotonic() - began
@@ -110,7 +115,7 @@ class Node:
         if self.forks is not None:
             return self.forks.command(words, self.environment, text, COMMAND_SECONDS)
         return subprocess.run(
-            [PKN, *words],
+            [*self.command, *words],
             env=self.environment,
             capture_output=True,
             text=True,

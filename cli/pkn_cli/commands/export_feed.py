@@ -13,6 +13,7 @@ from pkn_cli.exporting import tell_of_earlier
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.paths import short_path
 from pkn_cli.work import run_work
 from pkn_protocol.control.feeds import EXPORT_FEED, ExportedFeed, ExportFeedRequest
 
@@ -41,11 +42,7 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
     request = ExportFeedRequest(path, choice_of(**chosen), base)
     reply = run_work(app, EXPORT_FEED, request, "exporting")
     done = app.result(ExportedFeed, reply)
-    media = (
-        f", and {count(done.media, 'file')} in {harmless(os.path.relpath(done.folder))}"
-        if done.folder
-        else ""
-    )
+    media = f", and {count(done.media, 'file')} in {harmless(short_path(done.folder))}" if done.folder else ""
     app.say(f"{count(done.entries, 'entry', 'entries')} in {harmless(file)}{media}")
     tell_of_earlier(app, done.earlier)
     for title in done.missing:

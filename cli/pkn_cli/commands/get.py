@@ -36,7 +36,13 @@ _TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "
 @click.option(
     "--save", "own_name", is_flag=True, help="Write to a new file in this folder, under the item's own name."
 )
-@click.option("-o", "--output", metavar="FILE", help="Write to FILE, completely or not at all.")
+@click.option(
+    "-o",
+    "--output",
+    metavar="FILE",
+    type=click.Path(readable=False),
+    help="Write to FILE, completely or not at all.",
+)
 @click.option("--force", is_flag=True, help="Overwrite FILE.")
 @click.option(
     "--timeout",

@@ -20,6 +20,7 @@ from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, nam
 from pkn_cli.output.amounts import count
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.paths import short_path
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, is_terminal, prose_columns
@@ -177,7 +178,7 @@ def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
         reply = run_import(app, replace(some, also=also, dry_run=True, widen=True), "counting")
         return read(ImportSummary, reply).ignored
 
-    return replace(some, also=choose(ignored, lambda path: harmless(_shown(path))))
+    return replace(some, also=choose(ignored, lambda path: harmless(short_path(path))))
 
 
 def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
@@ -193,7 +194,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
     _few(
         app,
         [
-            f"{_shown(one.path)} gets more readers: {_readers(one.now)}, not {_readers(one.audience)}"
+            f"{short_path(one.path)} gets more readers: {_readers(one.now)}, not {_readers(one.audience)}"
             for one in planned.left
             if one.widened
         ],
@@ -292,7 +293,9 @@ def finish(
         if asking:
             _offer_retraction(app, summary.left)
     if damaged := [one for one in summary.bundles if one.damage is not None]:
-        raise AlreadyTold(f"{_shown(damaged[0].path)} is damaged", "get the file again, and import it again")
+        raise AlreadyTold(
+            f"{short_path(damaged[0].path)} is damaged", "get the file again, and import it again"
+        )
     if summary.failed:
         raise AlreadyTold(
             f"{count(len(summary.failed), 'file')} could not be imported", "correct them and import again"
@@ -306,7 +309,7 @@ def _is_empty(summary: ImportSummary) -> bool:
 def _say_bundles(app: App, summary: ImportSummary) -> None:
     """Print a line for each bundle, and on stderr what is not stored of it."""
     for one in summary.bundles:
-        name = harmless(_shown(one.path))
+        name = harmless(short_path(one.path))
         if summary.dry_run:
             app.say(f"{name}: a bundle of records")
             continue
@@ -329,7 +332,7 @@ def _say_place(app: App, summary: ImportSummary) -> None:
 
 def show_failed(app: App, failed: Sequence[FailedFile]) -> None:
     """Print a table of the files that failed. Of many files, name the first few for each problem."""
-    shown = failed_rows(failed, _shown)
+    shown = failed_rows(failed, short_path)
     print_table(["file", "problem"], shown, flexible=1)
     if len(shown) < len(failed):
         _note(app, "the same command with --json lists every failed file")
@@ -339,9 +342,9 @@ def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
     """Name the secrets that were left out, and count the rest. Hidden files are not mentioned."""
     secrets = [one for one in ignored if one.secret]
     others = [one for one in ignored if not one.secret and one.note != HIDDEN]
-    _few(app, [f"{_shown(one.path)} was left out: {one.note}" for one in secrets])
+    _few(app, [f"{short_path(one.path)} was left out: {one.note}" for one in secrets])
     if others:
-        like = f"{_shown(others[0].path)}: {others[0].note}"
+        like = f"{short_path(others[0].path)}: {others[0].note}"
         _note(app, f"{count(len(others), 'path')} left out ({like}{', ...' if len(others) > 1 else ''})")
     if secrets or others:
         _note(app, f"to include them: {app.typed('import PATH --all')}")
@@ -349,21 +352,21 @@ def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
 
 def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "import") -> None:
     """Print notes about single files on stderr, and count the rest of many."""
-    _few(app, [f"{_shown(one.path)}: {one.note}" for one in summary.notes if not one.lacks_text])
-    if lacking := [f"{_shown(one.path)}: {one.note}" for one in summary.notes if one.lacks_text]:
+    _few(app, [f"{short_path(one.path)}: {one.note}" for one in summary.notes if not one.lacks_text])
+    if lacking := [f"{short_path(one.path)}: {one.note}" for one in summary.notes if one.lacks_text]:
         _note(app, f"{count(len(lacking), 'file')} gave no text, or only a part:")
         _few(app, lacking)
-    _few(app, [f"{_shown(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
+    _few(app, [f"{short_path(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
     for path in summary.unasked:
         way = app.typed(f"{verb} PATH --folder-names")
-        _note(app, f"readers do not see the subfolders of {_shown(path)}; to show their names: {way}")
+        _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
         _note(app, f"to import retracted files again: {app.typed('import PATH --again')}")
     left = [one for one in summary.left if not (asking and _is_too_wide(one))]
     _few(
         app,
         [
-            f"{_shown(one.path)} is now for {_readers(one.now)}, but its earlier item is still for "
+            f"{short_path(one.path)} is now for {_readers(one.now)}, but its earlier item is still for "
             f"{_readers(one.audience)}; to retract that: {app.typed(f'retract {item_ref(one.id)}')}"
             for one in left
         ],
@@ -376,7 +379,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
     _few(
         app,
         [
-            f"{_shown(one.path)} is gone, but its item stays; "
+            f"{short_path(one.path)} is gone, but its item stays; "
             f"to retract it: {app.typed(f'retract {item_ref(one.id)}')}"
             for one in summary.gone
         ],
@@ -400,12 +403,6 @@ def _note(app: App, text: str) -> None:
 
     for line in textwrap.wrap(text, prose_columns(), break_long_words=False, break_on_hyphens=False):
         app.note(line)
-
-
-def _shown(path: str) -> str:
-    """Return the path relative to the working folder if that is shorter."""
-    relative = os.path.relpath(path)
-    return relative if len(relative) < len(path) else path
 
 
 COMMAND = import_paths

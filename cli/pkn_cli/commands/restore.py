@@ -70,6 +70,8 @@ def restore(app: App, file: str, yes: bool) -> None:
     app.say(f"{count(int(done['items']), 'item')} of yours restored, as of {made}")
     if done["aside"]:
         app.say(f"The earlier data is in {harmless(str(done['aside']))}")
+    for folder in done["dropped"]:
+        app.advise(f"{folder} was on another system, so pkn no longer follows it or puts backups there")
     if done["newer"]:
         app.advise(f"There is a newer backup, which lacks some files: {done['newer']}")
     if done["trusted"]:

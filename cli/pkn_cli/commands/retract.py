@@ -167,7 +167,7 @@ def _is_path(app: App, what: str) -> bool:
     Raises:
         Failure: it is both.
     """
-    if os.sep in what or what in (".", ".."):
+    if "/" in what or os.sep in what or what in (".", ".."):
         return True
     if not os.path.lexists(what):
         return False

@@ -30,8 +30,9 @@ def show(app: App) -> None:
 def install(app: App) -> None:
     """Install the service, and start your daemon.
 
-    It is a unit of your own systemd on Linux, and a launch agent on macOS, and needs no administrator. A
-    daemon that is already running continues as it is. The service takes over at its next start.
+    It is a unit of your own systemd on Linux, a launch agent on macOS, and a shortcut in the Startup folder
+    on Windows. It needs no administrator. A daemon that is already running continues as it is. The service
+    takes over at its next start.
     """
     manager = _manager(app)
     if not app.home.is_dir():
@@ -50,7 +51,7 @@ def install(app: App) -> None:
 def remove(app: App) -> None:
     """Remove the service.
 
-    On Linux a running daemon continues until pkn down. macOS stops it with its service.
+    On Linux and Windows a running daemon continues until pkn down. macOS stops it with its service.
     """
     manager = _manager(app)
     if manager.file.exists():

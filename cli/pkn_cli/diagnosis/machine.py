@@ -59,7 +59,8 @@ def service(manager: Manager | None, typed: Callable[[str], str]) -> Finding:
     """Check that the installed service names a program that exists."""
     if manager is None:
         return Finding("service", f"none; {typed('service install')} starts your daemon at each login")
-    if sys.executable not in manager.file.read_text("utf-8", "replace"):
+    written = manager.file.read_bytes()
+    if not any(sys.executable.encode(form, "replace") in written for form in ("utf-8", "utf-16-le")):
         return Finding(
             "service",
             f"{manager.file} runs another installation of pkn",

@@ -119,7 +119,10 @@ class _Places:
             root if root in exports or not os.path.isfile(root) else os.path.dirname(root)  # noqa: PTH113, PTH120
             for root in roots
         ]
-        self._base = os.path.realpath(os.path.commonpath(folders)) if folders else "/"
+        try:
+            self._base = os.path.realpath(os.path.commonpath(folders))
+        except ValueError:  # there are none, or they are on several drives
+            self._base = "/"
         self._columns = columns
 
     def shown(self, path: str) -> str:

@@ -8,6 +8,8 @@ from typing import TextIO
 
 import click
 
+from pkn_system import system
+
 # Without a terminal nothing is cut, but prose is still wrapped.
 _PROSE_COLUMNS = 100
 _LEAST_COLUMNS = 40
@@ -18,7 +20,7 @@ _JOINER = "\u200d"  # makes one emoji of several
 
 
 def is_terminal(stream: TextIO) -> bool:
-    return stream.isatty()
+    return system.is_terminal(stream)
 
 
 def can_ask() -> bool:

@@ -1,30 +1,15 @@
-"""Service managers: systemd on Linux, launchd on macOS."""
+"""Service managers: systemd on Linux, launchd on macOS, the Startup folder on Windows."""
 
 from __future__ import annotations
 
 import hashlib
 import sys
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Protocol
 
 from pkn_system import system
+from pkn_system.interface import Manager as Manager
 
 _ERRORS = "service-errors"
-
-
-class Manager(Protocol):
-    """Service of one home. `file` is where its description lies."""
-
-    @property
-    def file(self) -> Path: ...
-
-    def install(self, command: Sequence[str], errors: Path) -> None:
-        """Let the system run a command at each login; its standard error goes to a file."""
-
-    def remove(self) -> None: ...
-
-    def start(self) -> None: ...
 
 
 def manager_of(home: Path) -> Manager | None:
@@ -38,7 +23,7 @@ def manager_of(home: Path) -> Manager | None:
         from pkn_cli.service.systemd import Systemd
 
         return Systemd(name)
-    return None
+    return system.login_item(name)
 
 
 def installed(home: Path) -> Manager | None:

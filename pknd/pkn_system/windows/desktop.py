@@ -10,13 +10,16 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import TextIO
 
 assert sys.platform == "win32"
+
+import msvcrt
 
 import pywintypes
 import win32console
 
-from pkn_system.interface import Desktop
+from pkn_system.interface import Desktop, Manager
 from pkn_system.windows.errors import os_errors
 
 _ESCAPE_SEQUENCES = 0x4
@@ -24,12 +27,25 @@ _ESCAPE_SEQUENCES = 0x4
 
 
 class WindowsDesktop(Desktop):
-    service_manager = "startup"
+    def login_item(self, name: str) -> Manager:
+        from pkn_system.windows.startup import Startup
+
+        return Startup(name)
+
+    def is_terminal(self, stream: TextIO) -> bool:
+        # NUL calls itself a terminal too.
+        if not stream.isatty():
+            return False
+        try:
+            win32console.PyConsoleScreenBufferType(msvcrt.get_osfhandle(stream.fileno())).GetConsoleMode()
+        except (pywintypes.error, OSError):
+            return False
+        return True
 
     def prepare_streams(self) -> None:
         # Pipes and files would get the old code page, and other line ends than a note has.
         for stream in (sys.stdin, sys.stdout, sys.stderr):
-            if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
+            if isinstance(stream, io.TextIOWrapper) and not self.is_terminal(stream):
                 stream.reconfigure(encoding="utf-8", errors=stream.errors, newline="\n")
         for number in (win32console.STD_OUTPUT_HANDLE, win32console.STD_ERROR_HANDLE):
             with suppress(pywintypes.error):  # it is no console

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import stat
 import sys
 import threading
@@ -51,6 +52,7 @@ _NO_FOLDER_SYNC = frozenset(
         winerror.ERROR_SHARING_VIOLATION,
     }
 )
+_DEVICE = r"(?i)(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)"
 _POSITIONS = tuple(threading.Lock() for _ in range(256))
 
 
@@ -107,6 +109,13 @@ class WindowsFiles(Files):
     def real_name(self, folder: Path, name: str) -> str:
         real = self.real_folder(folder / name).name
         return real if real.casefold() == name.casefold() else name
+
+    def allowed_name(self, name: str) -> str:
+        name = re.sub(r'[<>:"|?*]', "-", name).rstrip(". ")
+        return f"_{name}" if re.match(_DEVICE, name) else name
+
+    def long_path(self, folder: Path) -> Path:
+        return Path(_any_length(folder))
 
     def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
         about = entry.stat(follow_symlinks=False)

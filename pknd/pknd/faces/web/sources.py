@@ -7,7 +7,7 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import aclosing
 from pathlib import Path
-from tempfile import NamedTemporaryFile
+from tempfile import TemporaryDirectory
 from typing import Any, TypeVar
 
 from aiohttp import web
@@ -101,13 +101,14 @@ async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
     tags, file = typed_tags(field(fields, "tags")), fields.get("list")
     if not isinstance(file, web.FileField):
         return {"added": await face.services.feeds.add(AddFeedRequest(field(fields, "address"), tags=tags))}
-    with NamedTemporaryFile(prefix="pkn-upload-", suffix=".opml") as copy:
-        await asyncio.to_thread(lambda: Path(copy.name).write_bytes(file.file.read()))
+    with TemporaryDirectory(prefix="pkn-upload-") as folder:
+        copy = Path(folder, "feeds.opml")
+        await asyncio.to_thread(lambda: copy.write_bytes(file.file.read()))
         try:
-            return {"added": await face.services.feeds.add(AddFeedRequest(path=copy.name, tags=tags))}
+            return {"added": await face.services.feeds.add(AddFeedRequest(path=str(copy), tags=tags))}
         except DomainError as error:
             raise DomainError(
-                error.code, error.message.replace(copy.name, "this file"), error.hint
+                error.code, error.message.replace(str(copy), "this file"), error.hint
             ) from error
 
 

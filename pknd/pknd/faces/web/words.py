@@ -119,7 +119,7 @@ def when(time_ms: int, now_ms: int) -> str:
 def day(time_ms: int) -> str:
     """Say the date that a text gives itself. It is the same in every time zone."""
     try:
-        then = datetime.fromtimestamp(time_ms / 1000, UTC)
+        then = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms)
     except (OverflowError, OSError, ValueError):
         return "some day"
     return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"

@@ -83,6 +83,7 @@ _UNFINISHED = (
     ".!ut",
     ".aria2",
 )
+PLACEHOLDER = "a placeholder for a file in the cloud"
 _IN_THE_CLOUD = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
 _VIM_TEST = "4913"
 """Vim makes a file of this name to see whether it can write in a folder."""
@@ -160,7 +161,7 @@ def clutter_file(name: str) -> str | None:
     if name.endswith(_UNFINISHED):
         return "an unfinished download"
     if name.endswith(_IN_THE_CLOUD):
-        return "a placeholder for a file in the cloud"
+        return PLACEHOLDER
     if _TEMPORARY.search(name) or name == _VIM_TEST:
         return "a temporary file"
     return _CONFLICT_COPY if _is_conflict_copy(name) else None

@@ -9,9 +9,17 @@ from pathlib import Path
 from typing import Protocol
 
 from pkn_protocol.control.work import HIDDEN
+from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
+from pkn_system import system
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.clutter import NEVER_TAKEN, clutter_by_content, clutter_file, clutter_folder
+from pknd.formats.capture.clutter import (
+    NEVER_TAKEN,
+    PLACEHOLDER,
+    clutter_by_content,
+    clutter_file,
+    clutter_folder,
+)
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.ignore_files import IgnoreRules, rules_above
 from pknd.formats.capture.secret_files import (
@@ -139,7 +147,7 @@ class _Walk:
             if self.known is not None and entry.is_file(follow_symlinks=False) and self.known.is_known(entry):
                 continue
             path = parent / entry.name
-            if entry.is_symlink():
+            if system.mark_of(entry) == "link":
                 if self.everything or not entry.name.startswith("."):
                     yield from _linked(path, self.root)
             elif entry.is_dir(follow_symlinks=False):
@@ -166,6 +174,12 @@ class _Walk:
         chosen: bool,
     ) -> Iterator[FoundFile]:
         reason = self.why_folder(entry.path, entry.name, beside, rules, chosen=chosen)
+        if (
+            reason is None
+            and system.mark_of(entry) == "hidden"
+            and not (chosen or self._is_taken(entry.path))
+        ):
+            reason = _Reason(HIDDEN)
         path = Path(entry.path)
         if reason is not None:
             yield FoundFile(path, self.root, ignored=reason.words, secret=reason.secret)
@@ -200,6 +214,14 @@ class _Walk:
         """Say why a file is left out; blocking. A secret is told as one, whatever else leaves it out."""
         if self._is_taken(entry.path):
             return None
+        mark = system.mark_of(entry)
+        # First, since the look for secrets would download it. Notes are small, and say who sees a picture.
+        if (
+            mark == "cloud"
+            and entry.path not in self.named
+            and not entry.name.lower().endswith(NOTE_SUFFIXES)
+        ):
+            return _Reason(PLACEHOLDER)
         if (secret := secret_file(entry.path, entry.name)) is not None:
             return _Reason(secret, secret=True)
         if chosen or entry.path in self.named:
@@ -208,7 +230,7 @@ class _Walk:
         if said:
             return _Reason(f"by {said}")
         clutter = None if said == "" else clutter_file(entry.name)
-        if clutter is None and entry.name.startswith("."):
+        if clutter is None and (entry.name.startswith(".") or mark == "hidden"):
             clutter = HIDDEN
         return None if clutter is None else _Reason(clutter)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 from collections.abc import Iterable
 from dataclasses import replace
@@ -75,11 +76,14 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
     """The patterns of an ignore file; none where it cannot be read. Bad lines are passed over, as by git."""
     try:
         with open_regular(Path(folder, name)) as file:
-            text = os.fsdecode(file.read(_MOST_BYTES).removeprefix(b"\xef\xbb\xbf"))
+            data = file.read(_MOST_BYTES)
     except OSError:
         return ()
     from pathspec import GitIgnoreSpec
 
+    # PowerShell's `>` writes UTF-16.
+    is_wide = data.startswith(codecs.BOM_UTF16_LE)
+    text = data.decode("utf-16", "replace") if is_wide else data.decode("utf-8-sig", "surrogateescape")
     lines: list[str] = []
     for line in text.split("\n"):
         try:
@@ -87,5 +91,5 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
         except ValueError:
             continue
         lines.append(line.removesuffix("\r"))
-    base = folder if folder.endswith("/") else folder + "/"
+    base = folder.removesuffix(os.sep) + os.sep
     return (_Patterns(base, name, GitIgnoreSpec.from_lines(lines)),)

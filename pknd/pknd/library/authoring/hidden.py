@@ -26,6 +26,7 @@ from pknd.formats.capture.comments import (
 )
 from pknd.formats.capture.files import shown
 from pknd.formats.capture.media import text_type
+from pknd.formats.capture.regular_files import open_regular
 from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.hidden import hidden_records
@@ -164,7 +165,7 @@ def _as_line(comment: bytes) -> bytes:
 def _read_if_marked(path: Path) -> bytes:
     """Read a file whole, unless nothing in it could begin a comment."""
     try:
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             window = b""
             while not any(mark.encode() in window for mark in MARKS):
                 if not (part := file.read(_READ_BYTES)):

@@ -14,6 +14,7 @@ from pkn_protocol.search.believed import document_of
 from pkn_system import system
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.changes import Read, reader_of
+from pknd.formats.capture.regular_files import open_regular
 from pknd.formats.media.facts import Facts, Problem
 from pknd.formats.media.reader import MediaReader, is_medium
 from pknd.storage.store.index.document_texts import DocumentText, put_text, read_later
@@ -26,7 +27,7 @@ def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
         data = captured.data or b""
         yield reader_of(data), len(data)
         return
-    with captured.path.open("rb") as file:
+    with open_regular(captured.path) as file:
         descriptor = file.fileno()
         yield lambda at, count: system.read_at(descriptor, count, at), os.fstat(descriptor).st_size
 

@@ -7,6 +7,7 @@ the two ways to write an accent make no difference.
 from __future__ import annotations
 
 import datetime
+import os
 import posixpath
 import re
 import unicodedata
@@ -19,6 +20,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 FOLDER_NOTES = ("index", "readme")
 """Notes that a link to their folder means."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
+_DRIVE = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
 _OPENED_BY = ("obsidian:", "file:", "dendron:")
 _DATED_POST = re.compile(r"(\d{4}-\d\d-\d\d)-(.+)$")
 _DATED_ADDRESS = re.compile(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
@@ -39,7 +41,7 @@ class Names:
 
     def __init__(self, roots: Iterable[str] = ()) -> None:
         self.paths: list[str] = []
-        self._roots = tuple(dict.fromkeys(_folded(root) for root in roots))
+        self._roots = tuple(dict.fromkeys(_folded(_slashed(root)) for root in roots))
         self._called: list[Sequence[str]] = []
         self._folded: list[str] = []
         self._by_path: dict[str, _Numbers] = {}
@@ -59,7 +61,7 @@ class Names:
         self._called[number] = names
 
     def _index(self, number: int) -> None:
-        path = self.paths[number]
+        path = _slashed(self.paths[number])
         folded = _folded(path)
         self._folded.append(path if folded == path else folded)
         key = _key(self._folded[number])
@@ -79,6 +81,7 @@ class Names:
         # Indexed only now: many folders have no links.
         for number in range(len(self._folded), len(self.paths)):
             self._index(number)
+        path = _slashed(path)
         found = self._found(link, path)
         return None if found is None else self._as_written(found, link, path)
 
@@ -91,9 +94,10 @@ class Names:
         written = _spelled(unquote(link.strip("[]").partition("|")[0].partition("#")[0]))
 
         def likeness(number: int) -> tuple[int, bool]:
-            parts = zip(reversed(_spelled(self.paths[number])), reversed(written), strict=False)
+            own = _slashed(self.paths[number])
+            parts = zip(reversed(_spelled(own)), reversed(written), strict=False)
             alike = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], parts))
-            return alike, posixpath.dirname(self.paths[number]) == posixpath.dirname(path)
+            return alike, posixpath.dirname(own) == posixpath.dirname(path)
 
         return max(twins, key=likeness)
 
@@ -121,7 +125,9 @@ class Names:
         return None
 
     def _href(self, href: str, place: str) -> int | None:
-        if _SCHEME.match(href):
+        if _DRIVE.match(href):
+            href = f"/{href}"
+        elif _SCHEME.match(href):
             if not href.lower().startswith(_OPENED_BY):
                 return None
             href = _opened(href)
@@ -234,6 +240,11 @@ def _numbers(found: _Numbers | None) -> tuple[int, ...]:
     return (found,) if isinstance(found, int) else found
 
 
+def _slashed(path: str) -> str:
+    r"""Spell a path of the disk as a link does: `C:\notes` is `/C:/notes`."""
+    return path if path.startswith("/") or os.sep not in path else "/" + path.replace(os.sep, "/").lstrip("/")
+
+
 def _folded(text: str) -> str:
     return text.lower() if text.isascii() else unicodedata.normalize("NFC", text).casefold()
 
@@ -290,7 +301,9 @@ def _readings(href: str) -> Sequence[str]:
     """What an href may mean: `#` and `?` may be of the name, or begin what follows it."""
     plain = href.partition("#")[0]
     bare = plain.partition("?")[0]
-    return tuple(dict.fromkeys(one for each in (href, plain, bare) for one in (unquote(each), each) if one))
+    found = [one for each in (href, plain, bare) for one in (unquote(each), each) if one]
+    # Editors on Windows write backslashes.
+    return tuple(dict.fromkeys((*found, *(one.replace("\\", "/") for one in found))))
 
 
 def _opened(href: str) -> str:

@@ -22,6 +22,7 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.files import shown
+from pknd.formats.capture.regular_files import open_regular
 from pknd.formats.capture.traces import cleaned, tells_place, without_traces
 from pknd.library.authoring.hidden import for_others
 from pknd.library.authoring.media import opened
@@ -130,7 +131,7 @@ def keeps_place(captured: Captured) -> bool:
 
 def _plan_file(path: Path, media_type: str, key: bytes | None, *, traces: bool) -> PlannedPayload:
     try:
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             descriptor = file.fileno()
             before = os.fstat(descriptor)
             size = before.st_size

@@ -166,7 +166,7 @@ def _write_all(
     with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
         for path in (*(home.keys / name for name in KEY_FILES), home.config):
             if path.exists():
-                _add(archive, str(path.relative_to(home.folder)), path.read_bytes())
+                _add(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
         about = tarfile.TarInfo(DATABASE_NAME)
         about.size, about.mode = database, 0o600
         archive.addfile(about, _Counted(copy, lambda read: progress(read, total, "saving")))
@@ -180,7 +180,7 @@ def _write_all(
                     row for (row,) in db.execute("SELECT record FROM block_use WHERE cid = ?", (cid,))
                 )
             else:
-                _add(archive, str(files.path(cid).relative_to(home.folder)), block)
+                _add(archive, files.path(cid).relative_to(home.folder).as_posix(), block)
             done += size
             progress(done, total, "saving")
     return lost

@@ -39,7 +39,7 @@ def put_home_in_place(home: Path, *, now: int) -> Path | None:
     stamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
     while (home / f"{_ASIDE}{stamp}").exists():
         stamp += "+"
-    (home / UNPACKED_NAME).rename(home / f"{_WHOLE}{stamp}")
+    system.rename(home / UNPACKED_NAME, home / f"{_WHOLE}{stamp}")
     system.sync_path(home)
     finish_placing(home)
     aside = home / f"{_ASIDE}{stamp}"
@@ -53,11 +53,11 @@ def finish_placing(home: Path) -> None:
     placing = home / _PLACING_NAME
     for whole in home.glob(f"{_WHOLE}*"):
         _set_aside(home, home / f"{_ASIDE}{whole.name.removeprefix(_WHOLE)}")
-        whole.rename(placing)
+        system.rename(whole, placing)
         system.sync_path(home)
     if placing.exists():
         for entry in sorted(placing.iterdir()):
-            entry.rename(home / entry.name)
+            system.rename(entry, home / entry.name)
         system.sync_path(home)
         placing.rmdir()
 
@@ -67,5 +67,5 @@ def _set_aside(home: Path, aside: Path) -> None:
     if there:
         aside.mkdir(mode=0o700, exist_ok=True)
         for path in there:
-            path.rename(aside / path.name)
+            system.rename(path, aside / path.name)
         system.sync_path(aside)

@@ -27,6 +27,7 @@ from pknd.storage.backup.envelope import (
     passphrase_key,
     read_header,
 )
+from pknd.storage.backup.other_system import adopt_paths
 from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
@@ -58,6 +59,8 @@ class Restored:
     """Names of the people whom the user trusted then."""
     newer: str | None
     """A later backup beside this one, which lacks some files."""
+    dropped: tuple[str, ...]
+    """Folders of another system that were followed, or got backups."""
 
 
 def is_used(home: Home) -> bool:
@@ -95,6 +98,7 @@ def restore(
             _unpack(
                 OpeningReader(file, header, key), unpacked, lambda: progress(file.tell(), size, "restoring")
             )
+            dropped = adopt_paths(Home(unpacked))
             items = _take_in_files(unpacked, header)
             trusted = _pause_sharing(unpacked, header, now)
             _keep_retracted(home, unpacked, header)
@@ -105,7 +109,7 @@ def restore(
     aside = put_home_in_place(home.folder, now=now)
     beside = incomplete_name(source)
     newer = str(beside) if beside.is_file() and beside.stat().st_mtime > header.time / 1000 else None
-    return Restored(header.time, items, None if aside is None else str(aside), trusted, newer)
+    return Restored(header.time, items, None if aside is None else str(aside), trusted, newer, dropped)
 
 
 def _key(home: Home, header: Header, secret: str) -> bytes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.values import value_class
@@ -109,4 +109,6 @@ def _clean(text: str) -> str:
 
 def timestamp(time: int) -> str:
     """Write ms since 1970 as RFC 3339, which ends with the year 9999."""
-    return datetime.fromtimestamp(min(time, _LATEST_MS) / 1000, UTC).isoformat(timespec="seconds")
+    # Windows converts no timestamp before 1970 or after 3000.
+    moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=min(time, _LATEST_MS))
+    return moment.isoformat(timespec="seconds")

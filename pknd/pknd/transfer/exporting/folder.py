@@ -16,6 +16,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
+from pkn_system import system
 from pknd.base.disk import (
     replace_file,
     set_aside,
@@ -151,7 +152,7 @@ class ExportFolder:
                 os.utime(part, ns=(time * 1_000_000,) * 2)
                 if there is not None and path not in self._now:
                     self._save_last_copy(path, noted)
-                part.replace(target)
+                system.rename(part, target)
                 self.written += path not in self._now
             else:
                 self.kept.append(FileNote(path, _CHANGED if path in self._before else _FOREIGN))

@@ -16,6 +16,7 @@ from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
 from pkn_protocol.records.model import Record, Sealed
 from pknd.formats.capture.export_notes import NotedFile
+from pknd.formats.capture.regular_files import open_regular
 from pknd.library.authoring.hidden import insertions_of
 from pknd.library.authoring.references import current_version
 from pknd.social.trust.view import PeopleView
@@ -110,7 +111,7 @@ def bundle_holds_more(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
     """Tell whether the bundle at a path has an item or a content that the home lacks."""
     if not path.exists() or not path.stat().st_size:
         return False
-    with path.open("rb") as file:
+    with open_regular(path) as file:
         try:
             for one in ArchiveReader(file.read).sections():
                 if _lacks_block(db, one.cid, one.block, path, now):
@@ -151,7 +152,7 @@ def feed_holds_more(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether the file at a path is no feed of pkn, or has an entry that the home lacks."""
     if not path.is_file():
         return False
-    with path.open("rb") as file:
+    with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)
         if _FEED_MARK not in head:
             return bool(head)

@@ -78,7 +78,8 @@ def _recognised(
 
 def _is_in_cloud(path: bytes, here: Collection[bytes]) -> bool:
     """Tell whether a placeholder of a cloud folder stands for a file."""
-    folder, _, name = path.rpartition(b"/")
+    folder, slash, name = path.rpartition(os.fsencode(os.sep))
     return any(
-        one in here for one in (path + b".nextcloud", path + b".owncloud", folder + b"/." + name + b".icloud")
+        one in here
+        for one in (path + b".nextcloud", path + b".owncloud", folder + slash + b"." + name + b".icloud")
     )

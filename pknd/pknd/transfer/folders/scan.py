@@ -19,8 +19,6 @@ from pknd.transfer.folders.resting import Sighting
 _STAMP_BYTES = 12
 _READ_BYTES = 1024 * 1024
 """Of a larger file the size and time are compared, not the content."""
-_DATALESS = 0x40000000
-"""SF_DATALESS of macOS: the content is in the cloud, and reading it would fetch it."""
 
 
 @dataclass(slots=True)
@@ -42,13 +40,14 @@ class Scan:
         self.folders.add(folder)
 
     def is_known(self, entry: os.DirEntry[str]) -> bool:
-        """Note the state of a file, and tell whether it is known. A file without its data is left alone."""
+        """Note the state of a file, and tell whether it is known."""
         try:
-            about = entry.stat(follow_symlinks=False)
+            # On Windows the entry's own size and time may be old.
+            about = os.lstat(entry.path)
         except OSError:
             return False
         stamp = self.stamps[entry.path] = _stamp(entry.path, about)
-        return stamp in self.known or bool(getattr(about, "st_flags", 0) & _DATALESS)
+        return stamp in self.known
 
 
 def scan(folder: FollowedFolder, known: AbstractSet[bytes]) -> Scan | None:
@@ -84,7 +83,9 @@ def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
             if before is not None and before.stamp == stamp:
                 found[path] = before
             else:
-                age = max(time.time() - about.st_ctime, 0.0)
+                # On Windows ctime is when the file was made.
+                now = time.time()
+                age = max(now - max(about.st_ctime, about.st_mtime if about.st_mtime <= now else 0), 0.0)
                 found[path] = Sighting(stamp, _content(path, about), about.st_size, age)
         except OSError:
             continue

@@ -10,6 +10,7 @@ from pathlib import Path
 from pknd.formats.capture.clutter import NEVER_TAKEN
 from pknd.formats.capture.folder import FoundFile
 from pknd.formats.capture.links import links_of
+from pknd.formats.capture.regular_files import open_regular
 from pknd.library.authoring.attachments import MARKUP
 
 _MOST_FILES = 20_000
@@ -38,7 +39,7 @@ def _text(path: Path) -> str:
     try:
         if not path.is_file():
             return ""
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             return file.read(_READ_BYTES).decode("utf-8", "replace")
     except OSError:
         return ""

@@ -11,6 +11,7 @@ from pathlib import Path
 from pkn_protocol.records.model import Item
 from pkn_system import system
 from pknd.formats.capture.changes import reader_of
+from pknd.formats.capture.regular_files import open_regular
 from pknd.formats.capture.traces import has_traces
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.sources import SHARED_WITH_PLACE, digest_of_content, digest_of_state
@@ -100,7 +101,7 @@ def _described(
 
 def _file_has_traces(path: Path) -> bool:
     try:
-        with path.open("rb") as file:
+        with open_regular(path) as file:
             descriptor = file.fileno()
             size = os.fstat(descriptor).st_size
             return has_traces(lambda at, count: system.read_at(descriptor, count, at), size)

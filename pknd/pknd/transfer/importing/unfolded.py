@@ -144,7 +144,7 @@ class Unfolded:
         for one in self.exports:
             folder = f"{one.out.folder}{os.sep}"
             if text.startswith(folder):
-                return one, text[len(folder) :]
+                return one, text[len(folder) :].replace(os.sep, "/")
         return None
 
     def _named(self, path: str) -> str:

@@ -6,7 +6,7 @@ The files are imported like those of any folder. Each has a key, by which a newe
 from __future__ import annotations
 
 import json
-import os
+import posixpath
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -18,6 +18,7 @@ from typing import IO
 from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile
 from pkn_protocol.values import value_class
+from pkn_system import system
 from pknd.formats.capture.audience import readers_of
 from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.front_matter import read_front_matter
@@ -86,6 +87,7 @@ class Unfolding:
         """Choose a free path for a file, made of names that any file system takes."""
         parts = [part for one in folders if (part := file_name(one))]
         stem = file_name(name) or "Untitled"
+        suffix = system.allowed_name(_NOT_IN_NAMES.sub("-", suffix))
         path = "/".join((*parts, stem))
         taken = f"{path}{suffix}".casefold()
         number = self._taken.get(taken, 0)
@@ -194,6 +196,7 @@ def _moment(ms: int) -> str:
 def file_name(text: str) -> str:
     """Make a name for a file or folder: visible, in one folder, and not too long."""
     plain = " ".join(_NOT_IN_NAMES.sub("-", text).split()).lstrip(". ")
+    plain = system.allowed_name(plain)
     data = plain.encode("utf-8", "replace")
     if len(data) <= _NAME_BYTES:
         return data.decode("utf-8").rstrip(". ")
@@ -203,7 +206,7 @@ def file_name(text: str) -> str:
 
 def href(path: str, beside: str) -> str:
     """Write a link from the file `beside` to the file `path`, both in the folder, as Markdown has it."""
-    relative = os.path.relpath(path, os.path.dirname(beside) or ".")  # noqa: PTH120
+    relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(beside)}")
     return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
 
 

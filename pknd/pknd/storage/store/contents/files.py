@@ -88,7 +88,7 @@ class BlockFiles:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for cid, block in blocks:
             with contextlib.suppress(FileNotFoundError):
-                block.path.rename(self.path(cid))
+                system.rename(block.path, self.path(cid))
         list(self._threads.map(system.sync_path, (*folders, *([self._folder] if new else []))))
         self._forget(cid for cid, _ in blocks)
 
@@ -115,7 +115,8 @@ class BlockFiles:
     def read(self, cid: Cid) -> bytes | None:
         """Read a block's file, or return None if it is missing or unreadable."""
         try:
-            return self.path(cid).read_bytes()
+            with open(self.path(cid), "rb", buffering=0, opener=system.open_descriptor) as file:
+                return file.readall()
         except FileNotFoundError:
             return None
         except OSError as error:
@@ -131,8 +132,8 @@ class BlockFiles:
         folders = set()
         for cid in cids:
             path = self.path(cid)
-            with contextlib.suppress(FileNotFoundError):
-                path.unlink()
+            if path.exists():
+                system.delete(path)
                 folders.add(path.parent)
         for folder in folders:
             system.sync_path(folder)
@@ -154,10 +155,10 @@ class BlockFiles:
             if path.is_dir() and not path.is_symlink():
                 shutil.rmtree(path, ignore_errors=True)
             else:
-                path.unlink(missing_ok=True)
+                system.delete(path)
 
     def new_folder(self, name: str) -> Path:
         """Make a temporary folder on the blocks' volume. The next start deletes it."""
         folder = self._folder / _UNFINISHED / name
         folder.mkdir(mode=0o700, parents=True)
-        return folder
+        return system.long_path(folder)

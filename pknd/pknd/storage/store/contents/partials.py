@@ -46,7 +46,7 @@ class Partials:
         """Delete the oldest idle files beyond the limit."""
         with contextlib.suppress(OSError):
             for path in self._idle()[:-_MOST_FILES]:
-                path.unlink(missing_ok=True)
+                system.delete(path)
 
     def remove_all(self) -> None:
         """Delete all partial blocks, since some may be retracted.
@@ -54,7 +54,7 @@ class Partials:
         Transfers in progress fetch theirs again.
         """
         for path in self._folder.glob("*"):
-            path.unlink(missing_ok=True)
+            system.delete(path)
 
     def _idle(self) -> list[Path]:
         with self._lock:
@@ -141,5 +141,5 @@ class PartialFile:
         if descriptor != _NONE:
             os.close(descriptor)
             if not keep or self.length < _WORTH_BYTES:
-                self.path.unlink(missing_ok=True)
+                system.delete(self.path)
         self._on_closed(self.path)

@@ -117,16 +117,16 @@ def make_backup(
         if problem is not None:
             is_whole = problem_of(source) is None
             raise BackupFailed(folder, problem) if is_whole else StoreDamaged(database, problem)
-        temporary.rename(target)
+        system.rename(temporary, target)
         system.sync_path(folder)
     except BaseException:
-        temporary.unlink(missing_ok=True)
+        system.delete(temporary)
         raise
     others = [path for path in backups(home) if path != target]
     # A backup dated in the future by a wrong clock must not count as the newest.
     others.sort(key=lambda path: path.name > target.name)
     for old in others if replace_all else others[KEPT_BACKUPS - 1 :]:
-        old.unlink(missing_ok=True)
+        system.delete(old)
     system.sync_path(folder)
     return target
 
@@ -147,7 +147,7 @@ def _copy(source: sqlite3.Connection, copy: sqlite3.Connection, copied: Callable
 def remove_unfinished_backups(home: Path) -> None:
     """Delete partial backups. Only the daemon may call this, as it may be writing one."""
     for path in (home / BACKUPS_NAME).glob("pkn-*.new*"):
-        path.unlink(missing_ok=True)
+        system.delete(path)
     remove_left_snapshots(home)
 
 

@@ -57,7 +57,7 @@ def link_or_copy(path: Path, target: Path) -> None:
 def put_in_place(repaired: Path, database: Path) -> None:
     """Replace the database by a repaired one, which is closed."""
     system.sync_path(repaired)
-    repaired.rename(database.with_name(REPAIRED_NAME))
+    system.rename(repaired, database.with_name(REPAIRED_NAME))
     system.sync_path(database.parent)
     finish_replacing(database)
 
@@ -70,9 +70,9 @@ def finish_replacing(database: Path) -> bool:
     found = repaired.exists()
     if found:
         for path in (_beside(database, "-wal"), _beside(database, "-shm")):
-            path.unlink(missing_ok=True)
+            system.delete(path)
         system.sync_path(home)
-        repaired.rename(database)
+        system.rename(repaired, database)
         system.sync_path(home)
     if (home / WORK_NAME).exists():
         shutil.rmtree(home / WORK_NAME)

@@ -124,7 +124,7 @@ def all_sources(db: sqlite3.Connection) -> list[Source]:
 
 def _range_below(folder: Path) -> tuple[bytes, bytes]:
     begin = os.path.join(os.fsencode(folder), b"")  # noqa: PTH118 - bytes, and / is as it is
-    return begin, begin[:-1] + b"0"  # "0" follows "/" in ASCII
+    return begin, begin[:-1] + bytes([begin[-1] + 1])
 
 
 def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[Path]]:

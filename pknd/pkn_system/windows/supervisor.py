@@ -1,0 +1,32 @@
+"""`pythonw -m pkn_system.windows.supervisor ERRORS COMMAND...` runs the daemon, and again after a crash."""
+
+from __future__ import annotations
+
+import sys
+import time
+from pathlib import Path
+from subprocess import DEVNULL
+
+from pkn_system import system
+
+_FINAL = (0, 75)
+"""Exit statuses: it was asked to stop, or another daemon serves the home."""
+_MOST_FAILURES = 5
+_PAUSE_SECONDS = 5
+_SOUND_SECONDS = 60
+"""After so long a run, earlier failures count no more."""
+
+
+def supervise(errors: str, *command: str) -> None:
+    failures = 0
+    while failures < _MOST_FAILURES:
+        began = time.monotonic()
+        with Path(errors).open("ab") as file:
+            if system.start_apart(command, stdin=DEVNULL, stdout=DEVNULL, stderr=file).wait() in _FINAL:
+                return
+        failures = 1 if time.monotonic() - began > _SOUND_SECONDS else failures + 1
+        time.sleep(_PAUSE_SECONDS)
+
+
+if __name__ == "__main__":
+    supervise(*sys.argv[1:])

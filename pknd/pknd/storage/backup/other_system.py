@@ -1,0 +1,65 @@
+"""Paths in a backup that was made on Windows and is restored elsewhere, or the reverse."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import tomlkit
+from tomlkit.exceptions import ParseError
+
+from pknd.storage.home import Home
+
+_SEPARATOR = os.fsencode(os.sep)
+_PATHS = (("source", "path", "1"), ("own_file", "path", "1"), ("setting", "value", "key GLOB 'left-item:*'"))
+"""Table, column and rows."""
+
+
+def adopt_paths(home: Home) -> tuple[str, ...]:
+    """Spell the paths of files in this system's way, so that imports know them as moved.
+
+    Followed folders and the folder for backups cannot exist here. They are dropped, and returned.
+    """
+    with closing(sqlite3.connect(home.database)) as db, db:
+        db.execute("PRAGMA secure_delete = ON")
+        db.create_function("respelled", 1, _respelled)
+        for table, column, rows in _PATHS:
+            db.execute(
+                f"UPDATE OR REPLACE {table} SET {column} = respelled({column})"  # noqa: S608
+                f" WHERE {rows} AND {column} <> respelled({column})"
+            )
+        for number, listed in db.execute("SELECT number, paths FROM import_run").fetchall():
+            paths = [_respelled(path.encode("latin-1")).decode("latin-1") for path in json.loads(listed)]
+            db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (json.dumps(paths), number))
+        foreign = "FROM followed_folder WHERE path <> respelled(path)"
+        dropped = [path.decode("utf-8", "replace") for (path,) in db.execute(f"SELECT path {foreign}")]
+        db.execute(f"DELETE FROM followed_file WHERE folder IN (SELECT number {foreign})")  # noqa: S608
+        db.execute(f"DELETE {foreign}")
+    return (*dropped, *_drop_backup_folder(home.config))
+
+
+def _respelled(path: bytes) -> bytes:
+    r"""Turn `C:\notes` into `/C:/notes` and `/notes` into `\notes`, or back. A native path stays."""
+    if not isinstance(path, bytes) or path.startswith(b"/") == (_SEPARATOR == b"/"):
+        return path
+    if not path.startswith(b"/"):
+        return (b"" if path.startswith(b"\\") else b"/") + path.replace(b"\\", b"/")
+    # Windows has no names that are not Unicode.
+    return re.sub(r"^/(?=[A-Z]:/)", "", path.decode("utf-8", "replace")).replace("/", "\\").encode()
+
+
+def _drop_backup_folder(config: Path) -> list[str]:
+    try:
+        settings = tomlkit.parse(config.read_bytes())
+    except (FileNotFoundError, ParseError):  # the daemon reports a broken file
+        return []
+    folder = str(settings.get("backup_folder", "~"))
+    if folder.startswith("~") or Path(folder).is_absolute():
+        return []
+    del settings["backup_folder"]
+    config.write_bytes(tomlkit.dumps(settings).encode())
+    return [folder]
