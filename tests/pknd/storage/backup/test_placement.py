@@ -32,7 +32,7 @@ def read(folder: Path) -> dict[str, str]:
 
 
 def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    rename = Path.rename
+    rename = Path.replace
     for last in range(20):
         home = tmp_path / str(last)
         write(home, OLD)
@@ -46,7 +46,7 @@ def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: p
             done += 1
             return rename(path, target)
 
-        monkeypatch.setattr(Path, "rename", step)
+        monkeypatch.setattr(Path, "replace", step)
         try:
             put_home_in_place(home, now=NOW)
             killed = False
