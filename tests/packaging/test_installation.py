@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,38 @@ from tests.support.harness import Node, running
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 NEWEST_MINOR = 20
+UV = Path(sys.executable).with_name("uv")
+VERSIONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+PLATFORMS = (
+    "x86_64-manylinux_2_28",
+    "aarch64-manylinux_2_28",
+    "aarch64-apple-darwin",
+    "x86_64-apple-darwin",
+    "x86_64-pc-windows-msvc",
+)
+NOT_SERVED = {("x86_64-pc-windows-msvc", "3.15")}
+"""As README says: zeroconf has no wheel there."""
+_TOOLS = (
+    "pytest",
+    "pytest-asyncio",
+    "pytest-timeout",
+    "hypothesis",
+    "psutil",
+    "pycddl",
+    "playwright",
+    "axe-playwright-python",
+)
+_FORMATS = ("tests/protocol/text", "tests/protocol/records", "tests/docs/test_readme.py")
+_USE = (
+    *_FORMATS,
+    "tests/pknd/faces/web/test_pages.py",
+    "tests/pknd/faces/web/test_media.py",
+    "tests/pknd/faces/web/test_sources.py",
+    "tests/pknd/formats/media/test_reader.py",
+    "tests/pknd/formats/html",
+    "tests/e2e/test_other_words.py",
+    "tests/cli/test_help.py",
+)
 
 
 def _pythons() -> list[str]:
@@ -54,13 +87,12 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize("python", _pythons())
 def test_an_installation_needs_no_compiler(python: str, wheel: Path, tmp_path: Path) -> None:
     place = tmp_path / "environment"
-    uv = Path(sys.executable).with_name("uv")
-    subprocess.run([uv, "venv", "--quiet", "--python", python, str(place)], check=True, timeout=60)
+    subprocess.run([UV, "venv", "--quiet", "--python", python, str(place)], check=True, timeout=60)
     programs = place / "bin"
     # Nothing but the environment's own programs: no cc, no rustc, no pkg-config.
     alone = {**os.environ, "PATH": str(programs), "PYTHONPATH": "", "PKN_HOME": str(tmp_path / "home")}
     install = ["pip", "install", "--quiet", "--python", str(programs / "python"), "--only-binary", ":all:"]
-    subprocess.run([uv, *install, str(wheel)], env=alone, check=True, timeout=500)
+    subprocess.run([UV, *install, str(wheel)], env=alone, check=True, timeout=500)
 
     assert (place / "share" / "man" / "man1" / "pkn.1").exists()
 
@@ -85,3 +117,54 @@ def test_an_installation_needs_no_compiler(python: str, wheel: Path, tmp_path: P
             assert bruno.pkn("status")["peers_online"] == 1
     finally:
         pkn("down")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_each_platform_has_all_wheels(platform: str) -> None:
+    for version in VERSIONS:
+        if (platform, version) not in NOT_SERVED:
+            target = ("--python-platform", platform, "--python-version", version)
+            _run(UV, "pip", "compile", "pyproject.toml", "--extra=assistants", "--only-binary=:all:", *target)
+
+
+@pytest.mark.long
+def test_it_works_on_the_newest_python(wheel: Path, tmp_path: Path) -> None:
+    python = VERSIONS[-1]
+    if shutil.which("micromamba") and not shutil.which(f"python{python}"):
+        _run("micromamba", "create", "-y", "-p", tmp_path / "python", "-c", "conda-forge", f"python={python}")
+        python = str(tmp_path / "python" / "bin" / "python")
+    _test_installed(tmp_path, python, [[wheel]], _USE)
+
+
+@pytest.mark.long
+def test_it_works_with_the_lowest_allowed_versions(wheel: Path, tmp_path: Path) -> None:
+    project = tomllib.loads((REPOSITORY / "pyproject.toml").read_text("utf-8"))["project"]
+    lowest = ["--resolution=lowest-direct", wheel, *project["dependencies"]]
+    _test_installed(tmp_path, VERSIONS[0], [lowest], _USE)
+
+
+@pytest.mark.long
+def test_it_works_with_the_releases_that_intel_macs_get(wheel: Path, tmp_path: Path) -> None:
+    _test_installed(
+        tmp_path, sys.executable, [[wheel], ["cbor2<6", "cryptography<49"]], _FORMATS, without="_cbor2*.so"
+    )
+
+
+def _test_installed(folder: Path, python: str, installs, tests, without: str | None = None) -> None:
+    """Run some tests with another environment, `without` a file of its packages."""
+    _run(UV, "venv", "--python", python, folder / "environment")
+    inside = folder / "environment" / "bin" / "python"
+    for packages in (*installs, _TOOLS):
+        _run(UV, "pip", "install", "--python", inside, "--only-binary=:all:", *packages)
+    for file in folder.rglob(without) if without else ():
+        file.unlink()
+    _run(inside, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "-m", "not long", *tests)
+
+
+def _run(*command: str | Path) -> None:
+    # With bytecode, and with forks, the many commands start quickly.
+    unset = ("PYTHONDONTWRITEBYTECODE", "PKN_NO_FORKS")
+    env = {name: value for name, value in os.environ.items() if name not in unset}
+    done = subprocess.run(command, cwd=REPOSITORY, env=env, capture_output=True, text=True, timeout=1500)
+    assert done.returncode == 0, done.stdout[-6000:] + done.stderr[-2000:]

@@ -45,6 +45,8 @@ def install(app: App) -> None:
     _show(app, manager)
     if manager.file.suffix == ".service":
         app.note("to run it also while you are logged out: loginctl enable-linger")
+    elif manager.file.suffix == ".plist":
+        app.note(f"macOS may deny a service the local network and your folders; {app.typed('doctor')} tells")
 
 
 @command("remove", prints="that the service is not installed.", examples=["pkn service remove"])

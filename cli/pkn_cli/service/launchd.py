@@ -43,7 +43,10 @@ def agent(label: str, command: Sequence[str], errors: Path) -> bytes:
             "Label": label,
             "ProgramArguments": list(command),
             "RunAtLoad": True,
-            "KeepAlive": {"SuccessfulExit": False},
+            # launchd has no limit of starts. A daemon that gave up by itself would give up for ever.
+            "KeepAlive": {"Crashed": True},
+            # The page waits for it. Other types get less of processor and disk.
+            "ProcessType": "Interactive",
             "StandardErrorPath": str(errors),
         }
     )

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
+from pkn_cli.failures import Failure
 from pkn_cli.service.calls import call
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.
@@ -15,6 +17,8 @@ _UNIT = """\
 [Unit]
 Description=pkn: personal knowledge network
 Documentation=man:pkn(1)
+StartLimitIntervalSec=120
+StartLimitBurst=5
 
 [Service]
 Type=exec
@@ -54,6 +58,9 @@ class Systemd:
         call("systemctl", "--user", "daemon-reload")
 
     def start(self) -> None:
+        # The limit is for a lasting fault, and must not refuse the user. A unit that is not loaded has none.
+        with suppress(Failure):
+            call("systemctl", "--user", "reset-failed", self._unit)
         call("systemctl", "--user", "start", self._unit)
 
 

@@ -89,6 +89,8 @@ class FoldersService(Protocol):
 
     async def listed(self) -> FollowedFolders: ...
 
+    async def alerts(self) -> list[Alert]: ...
+
     def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder, and follow it from then on."""
 

@@ -49,6 +49,8 @@ class FacesWing:
         report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
         report.add_check(network.mirror.alerts)
+        report.add_check(network.discovery.alerts, slow=True)
+        report.add_check(lambda: services().folders.alerts())
         report.add_check(network.port_mapper.alerts)
 
     async def start(self) -> None:

@@ -13,6 +13,7 @@ from typing import Any, NoReturn, TypeAlias, cast
 
 import cbor2
 
+from pkn_protocol.records.cbor_heads import LINK_TAG, check_heads
 from pkn_protocol.records.ids import CID_BYTES, Cid
 from pkn_protocol.values import value_class
 
@@ -36,7 +37,7 @@ class CidLink:
         return self.cid_bytes
 
 
-_LINK_TAG = 42
+_IS_CBOR2_5 = hasattr(cbor2, "FrozenDict")
 _OTHER_TAGS = (0, 1, 2, 3, 4, 5, 25, 28, 29, 30, 35, 36, 37, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 """Tags that cbor2 reads itself (dates, regular expressions, shared values); a record has none of them."""
 _LINK_BYTES = CID_BYTES + 5
@@ -89,20 +90,29 @@ def decode(block: bytes, *, most_bytes: int, most_levels: int = MOST_LEVELS) -> 
     if len(block) > most_bytes:
         raise BadEncoding(f"{len(block)} bytes; at most {most_bytes} are allowed")
     try:
-        value = cbor2.loads(
-            block,
-            semantic_decoders=_TAGS,
-            tag_hook=_refuse_tag,
-            max_depth=2 * MOST_LEVELS,
-            allow_indefinite=False,
-            allow_duplicate_keys=False,
-            strict_hashable_types=True,
-        )
+        value = _loaded(block)
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError) as error:
         raise BadEncoding(f"not canonical DAG-CBOR: {error}") from error
     if _check(value, most_levels) != len(block):
         raise BadEncoding("not canonical DAG-CBOR: a length or an integer is not in its shortest form")
     return cast("Value", value)
+
+
+def _loaded(block: bytes) -> object:
+    if _IS_CBOR2_5:
+        check_heads(block)
+        # A key that stands twice shows in the length.
+        hook: Any = lambda _decoder, tag: _read_link(tag.value, False)  # noqa: E731
+        return cbor2.loads(block, tag_hook=hook, max_depth=2 * MOST_LEVELS)
+    return cbor2.loads(
+        block,
+        semantic_decoders=_TAGS,
+        tag_hook=_refuse_tag,
+        max_depth=2 * MOST_LEVELS,
+        allow_indefinite=False,
+        allow_duplicate_keys=False,
+        strict_hashable_types=True,
+    )
 
 
 def decode_checked(block: bytes) -> Any:
@@ -127,13 +137,13 @@ def _refuse_tag(_value: object, _immutable: bool) -> NoReturn:
     raise ValueError("a tag other than that of links")
 
 
-_TAGS = {**dict.fromkeys(_OTHER_TAGS, _refuse_tag), _LINK_TAG: _read_link}
+_TAGS = {**dict.fromkeys(_OTHER_TAGS, _refuse_tag), LINK_TAG: _read_link}
 
 
 def _write_link(encoder: cbor2.CBOREncoder, value: object) -> None:
     if type(value) is not CidLink:
         raise TypeError(f"a value of a kind that records do not have ({type(value).__name__})")
-    encoder.encode(cbor2.CBORTag(_LINK_TAG, b"\0" + value.cid_bytes))
+    encoder.encode(cbor2.CBORTag(LINK_TAG, b"\0" + value.cid_bytes))
 
 
 _SINGLE = frozenset({bytes, int, str})

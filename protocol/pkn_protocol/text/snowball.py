@@ -1,13 +1,19 @@
-"""Snowball's stemmers."""
+"""Snowball's stemmers: compiled where PyStemmer has a wheel, and else the same release in Python."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-import Stemmer
+try:
+    import Stemmer
+except ModuleNotFoundError:
+    import snowballstemmer
+
+    Stemmer = None
 
 
 def stemmer(algorithm: str) -> Callable[[str], str]:
     """Make a function from a word to its stem. It keeps no cache, and threads must not share it."""
-    stemmed: Callable[[str], str] = Stemmer.Stemmer(algorithm, 0).stemWord
+    made = snowballstemmer.stemmer(algorithm) if Stemmer is None else Stemmer.Stemmer(algorithm, 0)
+    stemmed: Callable[[str], str] = made.stemWord
     return stemmed

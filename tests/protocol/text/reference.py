@@ -7,9 +7,8 @@ import re
 import unicodedata
 from itertools import dropwhile
 
-import Stemmer
-
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS
+from pkn_protocol.text.snowball import stemmer
 from pkn_protocol.text.unassigned import UNASSIGNED
 
 _IGNORED = {0xAD, 0x34F, 0x61C, 0x180B, 0x180C, 0x180D, 0x180F, 0x2060, 0xFEFF} | {
@@ -80,7 +79,7 @@ def _words(normal: str) -> list[tuple[str, bool]]:
 def _stem(word: str, lang: str) -> str:
     if word in STOP_WORDS.get(lang, ()):
         return ""
-    stem = Stemmer.Stemmer(STEMMERS[lang], 0).stemWord(word) if lang in STEMMERS else word
+    stem = stemmer(STEMMERS[lang])(word) if lang in STEMMERS else word
     plain = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFD", stem))
     return unicodedata.normalize("NFC", "".join(_LETTERS.get(char, char) for char in plain))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import ipaddress
 import socket
 from collections.abc import Callable, Sequence
@@ -14,7 +15,7 @@ from zeroconf import IPVersion, ServiceInfo, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from pkn_protocol.control.people import Announcement
-from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
@@ -36,6 +37,7 @@ _MOST_ANNOUNCED_6 = 2
 OWN_SECONDS = 5.0
 """An announcement that has not come back after so long does not: it is sent three times within a second."""
 _STOP_SECONDS = 1.0
+_GROUP, _NO_QUESTION = ("224.0.0.251", 5353), bytes(12)
 
 
 @value_class
@@ -77,6 +79,7 @@ class LocalDiscovery:
         self._since = 0.0
         self._state = Announcement.OFF
         self._loopback = False
+        self._outer: list[str] = []
         self._known: dict[str, FoundInstance] = {}
         self._zeroconf: AsyncZeroconf | None = None
         self._browser: AsyncServiceBrowser | None = None
@@ -101,6 +104,16 @@ class LocalDiscovery:
     def known(self) -> tuple[FoundInstance, ...]:
         return tuple(self._known.values())
 
+    async def alerts(self) -> list[Alert]:
+        """Try to send as an announcement does. zeroconf keeps its errors to itself."""
+        if not self._outer or not all(map(_is_denied, self._outer)):
+            return []
+        cure = (
+            "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
+            "if it is not listed, turn off the start at login; elsewhere check the firewall"
+        )
+        return [Alert("local-network", "this system denies your daemon the local network", cure)]
+
     async def start(self, host: str | None, port: int) -> None:
         """Announce and browse; a network without multicast is logged, not fatal."""
         self._instance = self._random_bytes(_NAME_BYTES).hex()
@@ -109,6 +122,7 @@ class LocalDiscovery:
         everywhere = host is None or host in ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
         addresses = interface_addresses() if everywhere or host is None else [host]
         self._loopback = all(map(is_loopback, addresses))
+        self._outer = [one for one in addresses if ":" not in one and not is_loopback(one)]
         # Told over IPv4, which the same machines hear; who has no IPv4 here is told by hand.
         further = [] if self._loopback or not everywhere else interface_addresses_6()
         try:
@@ -239,6 +253,18 @@ def _is_dialled(address: str, *, loopback: bool) -> bool:
 
 def _version(addresses: list[str]) -> IPVersion:
     return IPVersion.V6Only if all(":" in address for address in addresses) else IPVersion.V4Only
+
+
+def _is_denied(address: str) -> bool:
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        probe.setblocking(False)
+        try:
+            probe.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(address))
+            probe.sendto(_NO_QUESTION, _GROUP)
+        except OSError as error:
+            # macOS says that there is no route.
+            return isinstance(error, PermissionError) or error.errno == errno.EHOSTUNREACH
+    return False
 
 
 def _check_own(addresses: list[str]) -> None:

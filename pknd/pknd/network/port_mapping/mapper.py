@@ -12,7 +12,15 @@ from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
-from pknd.network.port_mapping.router import Lease, MappingClient, NoAnswer, Refused, Route, default_route
+from pknd.network.port_mapping.router import (
+    Lease,
+    MappingClient,
+    NoAnswer,
+    NoOuterAddress,
+    Refused,
+    Route,
+    default_route,
+)
 from pknd.storage.config.file import ConfigFile
 
 AGAIN_SECONDS = 600.0
@@ -143,7 +151,8 @@ class PortMapper:
                 lease = await client.open(wished)
             except (NoAnswer, Refused) as error:
                 log.event("network.port_not_opened", LogLevel.DEBUG, method=client.name, error=repr(error))
-                problem = REFUSED if isinstance(error, Refused) else problem
+                if isinstance(error, Refused) and problem != SECOND_ROUTER:
+                    problem = SECOND_ROUTER if isinstance(error, NoOuterAddress) else REFUSED
                 continue
             if not lease.port or not lease.seconds:
                 problem = REFUSED

@@ -20,6 +20,10 @@ class Refused(Exception):
     """The router understood, and did not open the port."""
 
 
+class NoOuterAddress(Refused):
+    """miniupnpd names no address where its own is a private one."""
+
+
 @value_class
 class Route:
     """IPv4 addresses of the router, and of this machine as the router sees it."""

@@ -16,7 +16,7 @@ from async_upnp_client.search import SsdpSearchListener
 from async_upnp_client.utils import CaseInsensitiveDict
 from yarl import URL
 
-from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, Refused, Route
+from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, NoAnswer, NoOuterAddress, Refused, Route
 
 _GATEWAY = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """Devices of version 2 answer to this as well."""
@@ -86,7 +86,7 @@ class Upnp:
                     host = IPv4Address(reply.get("NewExternalIPAddress"))
                     if not host.is_unspecified:
                         return service, str(host)
-        raise Refused("it names no outer address")
+        raise NoOuterAddress("it names no outer address")
 
     async def _location(self) -> str:
         found: asyncio.Future[str] = asyncio.get_running_loop().create_future()

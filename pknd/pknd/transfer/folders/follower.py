@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing
 from functools import partial
@@ -36,6 +37,7 @@ SCANNED_SECONDS = 30.0
 AWAY_SECONDS = 2.0
 RETRY_SECONDS = 600.0
 """After this time a failed file is tried again; before, only if it changes."""
+DENIED = "your daemon is not allowed to read the folder; its items stay"
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
 _MOST_NOTES = 200
@@ -140,10 +142,11 @@ class Follower:
     async def _look(self, now: float) -> None:
         self._is_dirty = False
         noticed, self._noticed = self._noticed if self.state == WATCHED else None, None
-        found = await in_own_thread(partial(scan, self.folder, self._known))
+        is_denied = await in_own_thread(partial(_is_denied, self.folder.path))
+        found = None if is_denied else await in_own_thread(partial(scan, self.folder, self._known))
         self._scanned = self._env.monotonic()
         if found is None:
-            self._go_away()
+            self._go_away(DENIED if is_denied else "the folder is missing or empty; its items stay")
             return
         self._scan, self.others = found, found.others
         waiting = self._resting.files
@@ -252,13 +255,10 @@ class Follower:
             self._known -= stale
             await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
 
-    def _go_away(self) -> None:
+    def _go_away(self, why: str) -> None:
         if self.state != AWAY:
             log.event("folder.away", path=self.folder.path)
-        self.state, self.note = (
-            AWAY,
-            "the folder is missing or empty; its items stay",
-        )
+        self.state, self.note = AWAY, why
         self._resting.see({}, 0.0)
         self._watch(frozenset())
 
@@ -285,3 +285,11 @@ class Follower:
             self.note = "" if kind is None else f"a {kind} volume does not tell of all changes"
             # Something may have changed before the watch began.
             self._tell()
+
+
+def _is_denied(folder: Path) -> bool:
+    try:
+        os.scandir(folder).close()
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return False

@@ -21,6 +21,7 @@ from pkn_protocol.control.folders import (
     FollowRequest,
 )
 from pkn_protocol.control.review import ReviewEntry
+from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pknd.base.errors import DomainError
@@ -37,7 +38,7 @@ from pknd.storage.store.sources.folders import (
     unfollow_folder,
 )
 from pknd.storage.store.sources.source_files import places_below
-from pknd.transfer.folders.follower import Follower
+from pknd.transfer.folders.follower import DENIED, Follower
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
@@ -107,6 +108,19 @@ class Folders:
         yield await self._env.store.read(
             partial(with_too_wide, summary=summary, roots=asked.paths, people=people)
         )
+
+    async def alerts(self) -> list[Alert]:
+        cure = (
+            "check its permissions; "
+            "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
+        )
+        return [
+            Alert(
+                "folder-denied", f"your daemon is not allowed to read the followed folder {shown(path)}", cure
+            )
+            for path, one in self._followers.items()
+            if one.note == DENIED
+        ]
 
     async def to_review(self) -> list[ReviewEntry]:
         """Describe each folder with the files that it would publish now."""
