@@ -9,7 +9,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
-from pkn_protocol.control.items import ITEM, ItemDetail, TextState
+from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, TextState
 
 
 def file_given(source: str | None) -> str | None:
@@ -24,6 +24,13 @@ def file_given(source: str | None) -> str | None:
     if not os.path.isfile(path):  # noqa: PTH113
         raise no_file(source, "name a file, or - for standard input")
     return path
+
+
+def folder_of_files(change: EditRequest) -> str | None:
+    """Return the folder where the paths in a new text begin; None if it shows no file."""
+    if change.path is not None:
+        return os.path.dirname(change.path)  # noqa: PTH120
+    return os.getcwd() if any(sign in (change.text or "") for sign in ("![", "<img")) else None  # noqa: PTH109
 
 
 def with_whole_text(app: App, item: str, act: str) -> ItemDetail:

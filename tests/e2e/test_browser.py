@@ -11,7 +11,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, expect
 
-from tests.support.chromium import Visit
+from tests.support.chromium import PASTE, Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.photos import photo
@@ -32,12 +32,6 @@ def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, No
 NEWS_MS = 20_000
 PHOTO_WIDTH = 64
 expect.set_options(timeout=NEWS_MS)
-PASTE = """(field, bytes) => {
-    const data = new DataTransfer();
-    data.items.add(new File([new Uint8Array(bytes)], "flock.png", { type: "image/png" }));
-    const options = { clipboardData: data, bubbles: true, cancelable: true };
-    field.dispatchEvent(new ClipboardEvent("paste", options));
-}"""
 
 
 def news_of(node: Node) -> list[dict[str, object]]:

@@ -13,6 +13,12 @@ from tests.support.harness import Node
 
 # Chromium itself would speak to its maker's hosts.
 _QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"]
+PASTE = """(field, bytes) => {
+    const data = new DataTransfer();
+    data.items.add(new File([new Uint8Array(bytes)], "flock.png", { type: "image/png" }));
+    const options = { clipboardData: data, bubbles: true, cancelable: true };
+    field.dispatchEvent(new ClipboardEvent("paste", options));
+}"""
 
 
 @pytest.fixture(scope="module")

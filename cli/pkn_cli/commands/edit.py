@@ -10,7 +10,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
-from pkn_cli.editing import file_given, with_whole_text
+from pkn_cli.editing import file_given, folder_of_files, with_whole_text
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -79,6 +79,9 @@ def edit(
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
 
+    A file that the text newly shows, as ![](plan.png), is attached for the same readers. Its path begins
+    beside FILE, or else in the current folder.
+
     You can edit your own items and other people's pages; for any other text use --suggest. Your edit of a
     friend's page for trusted shows once their machine has taken it in. Your version of a public page is
     shown to people who have you within their horizon of trust.
@@ -122,15 +125,17 @@ def edit(
         return
     if change == EditRequest():
         item, change = _from_editor(app, item, suggest=suggest)
-    change = replace(change, suggest=suggest, message=message)
+    change = replace(change, suggest=suggest, message=message, files_in=folder_of_files(change))
     with StatusLine("publishing", enabled=not app.json):
         try:
             reply = app.client.json(EDIT.of(item), change)
         except Failure as failure:
-            if failure.code != ErrorCode.BAD_REQUEST or change.base is None:
+            plain = replace(change, base=None, files_in=None)
+            is_unknown = "files_in" in str(failure) or change.base is not None
+            if failure.code != ErrorCode.BAD_REQUEST or not is_unknown:
                 raise
             # A daemon from before an update does not know the key.
-            reply = app.client.json(EDIT.of(item), replace(change, base=None))
+            reply = app.client.json(EDIT.of(item), plain)
     print_published(app, app.result(Published, reply))
 
 

@@ -13,7 +13,7 @@ class Upload:
     """File of a note that is signed, but not stored or sent before `publish`."""
 
     item: str
-    title: str
+    size: int
     publish: Callable[[], Awaitable[None]]
 
 

@@ -74,6 +74,8 @@ class EditRequest:
     suggest: bool = False
     """The author gets the change as a comment, with `message`. So does an edit `through-author`."""
     message: str = ""
+    files_in: str | None = None
+    """Absolute path where the text's paths begin. Newly shown files, as `![](a.png)`, are attached."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -11,15 +12,25 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
 from pknd.base.errors import DomainError
-from pknd.faces.web.editor import Sheet, audience_of_files, submitted, values_of
-from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
+from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.writing import as_new
+from pknd.formats.html.tasks import ticked
 from pknd.library.authoring.successors import refusal
 
 _FETCH_SECONDS = 10.0
+_BASE_GONE = (
+    "The version that you began with is gone, so your changes cannot be merged with later ones. "
+    "Compare your text with the current one: publishing again replaces that."
+)
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/items/{item}/edit", _open), web.post("/items/{item}/edit", _edit)]
+    return [
+        web.get("/items/{item}/edit", _open),
+        web.post("/items/{item}/edit", _edit),
+        web.post("/items/{item}/tasks", _tick),
+    ]
 
 
 async def editable(face: Face, ref: str) -> ItemDetail:
@@ -48,20 +59,31 @@ async def _open(request: web.Request) -> web.StreamResponse:
 
 async def _edit(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
-    item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    try:
+        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    except DomainError as error:
+        if error.code is not ErrorCode.RETRACTED:
+            raise
+        return await as_new(request, "It was deleted meanwhile. You can keep your text as a new one.")
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
-        change = await change_in(sheet, audience_of_files(item))
-        published = await face.services.items.edit(ref, change)
+        change = await change_in(sheet, item)
+        try:
+            published = await face.services.items.edit(ref, change)
+        except DomainError as error:
+            if error.code is not ErrorCode.NO_SUCH_ITEM:
+                raise
+            sheet.values["base"] = values_of(item)["base"]
+            raise DomainError(ErrorCode.CONFLICT, _BASE_GONE) from error
         return f"/items/{published.item}", published.warnings
 
     return await submitted(request, save, "edit.html", **await context_of(face, item))
 
 
-async def change_in(sheet: Sheet, audience: str | None) -> EditRequest:
-    """Read the edit in a form. Its files are for `audience`."""
+async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:
+    """Read the edit of an item in a form."""
     return EditRequest(
-        text=await sheet.attach(audience),
+        text=await sheet.attach(item),
         title=sheet.title or None,
         tags=sheet.tags,
         shown=tuple(sheet.values.get("base", "").split()),
@@ -70,5 +92,40 @@ async def change_in(sheet: Sheet, audience: str | None) -> EditRequest:
 
 async def context_of(face: Face, item: ItemDetail) -> dict[str, Any]:
     """Gather what editor.html shows of the item that is edited."""
-    readers = await face.readers(item, await face.speakers())
-    return {"item": item, "readers": readers, "takes_no_files": audience_of_files(item) is None}
+    near = await face.speakers()
+    readers = await face.readers(item, near)
+    return {"near": near, "item": item, "readers": readers, "takes_no_files": not takes_files(item)}
+
+
+def may_tick(item: ItemDetail) -> bool:
+    is_current = item.id in item.heads and item.text_state is TextState.WHOLE
+    return is_current and item.editing not in (BY_SUGGESTION, NOT_AT_ALL)
+
+
+async def _tick(request: web.Request) -> web.StreamResponse:
+    """Tick a task, or open it again. The script asks for JSON, and stays on its page."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields = await face.form(request)
+    task = field(fields, "done") or field(fields, "open")
+    ticking = _write_tick(face, ref, task, done="done" in fields)
+    if request.headers.get("Accept") != "application/json":
+        return face.saved(request, f"/items/{ref}#task-{task}", await ticking)
+    try:
+        is_saved, said = True, await ticking
+    except DomainError as error:
+        is_saved, said = False, [error.message]
+    message = " ".join(f"{one[:1].upper()}{one[1:].rstrip('.')}." for one in said)
+    return web.json_response({"saved": is_saved, "message": message})
+
+
+async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
+    item = await editable(face, ref)
+    text = await asyncio.to_thread(ticked, item.text or "", task, done=done)
+    if text is None:
+        raise DomainError(ErrorCode.CONFLICT, "This task was changed meanwhile. Load the page again.")
+    if text == item.text:
+        return []
+    change = EditRequest(text=text, title=item.title, tags=item.tags, shown=item.shown)
+    published = await face.services.items.edit(ref, change)
+    # Other warnings are about the words of the text, which a tick leaves alone.
+    return list(published.warnings) if item.source_file or published.kind == "comment" else []

@@ -52,14 +52,15 @@ class Sheet:
                 ErrorCode.CONFLICT, f"The form has waited too long. Attach {listed(missing)} again."
             )
 
-    async def attach(self, audience: str | None) -> str:
-        """Sign the files for an audience, and return the text with their ids.
+    async def attach(self, to: str | ItemDetail) -> str:
+        """Sign the files for an audience or for the readers of an item, and return the text with their ids.
 
         A file that the text does not name comes last. Nothing is stored until the text is accepted.
         """
         if not self.files:
             return self.text
-        if audience is None:
+        audience, ref = (to, None) if isinstance(to, str) else (None, to.item)
+        if not (isinstance(to, str) or takes_files(to)):
             raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
         hidden, items = await asyncio.to_thread(hidden_names, self.text), {}
         for file in self.files:
@@ -68,7 +69,7 @@ class Sheet:
                 audience=PRIVATE if file.name in hidden else audience,
                 widen=bool(self.values.get("widen")),
             )
-            self._uploads.append(await self._face.services.items.upload(wanted))
+            self._uploads.append(await self._face.services.items.attaching.upload(wanted, ref))
             items[file.name] = self._uploads[-1].item
         text = await asyncio.to_thread(with_ids, self.text, items)
         for name, item in items.items():
@@ -109,10 +110,8 @@ def values_of(item: ItemDetail) -> Mapping[str, str]:
     return {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
 
 
-def audience_of_files(item: ItemDetail) -> str | None:
-    """Name the audience for a new file in a text. None: it shows no files, or its readers are unknown."""
-    is_known = item.decides or item.audience not in ("trusted", "me")
-    return item.audience if item.media_type == "text/markdown" and is_known else None
+def takes_files(item: ItemDetail) -> bool:
+    return item.media_type == "text/markdown"
 
 
 def typed_tags(typed: str) -> tuple[str, ...]:

@@ -6,7 +6,6 @@ form names them by their keys.
 
 from __future__ import annotations
 
-import re
 import secrets
 from collections.abc import Collection
 from pathlib import Path, PurePosixPath, PureWindowsPath
@@ -17,13 +16,11 @@ from typing import IO
 
 from pkn_protocol.control.items import MOST_COPIED_BYTES
 from pkn_protocol.values import value_class
+from pknd.library.authoring.uploads import name_on_disk
 
 _MOST_BYTES = 4 * MOST_COPIED_BYTES
 """Four full forms. Beyond that the oldest files go, and their form asks for them again."""
 _MOST_FILES = 2000
-_STEM_BYTES, _SUFFIX_CHARS = 160, 16
-"""Of a name that every file system takes."""
-_FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
 
 
 @value_class
@@ -54,7 +51,7 @@ class PendingFiles:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():
                 self._folder = TemporaryDirectory(prefix="pkn-upload-", ignore_cleanup_errors=True)
-            path = Path(self._folder.name, key, _on_disk(name))
+            path = Path(self._folder.name, key, name_on_disk(name))
             path.parent.mkdir()
             with path.open("wb") as target:
                 copyfileobj(content, target)
@@ -84,8 +81,3 @@ def _unique(name: str, taken: Collection[str]) -> str:
         number += 1
         name = f"{first.stem}-{number}{first.suffix}"
     return name
-
-
-def _on_disk(name: str) -> str:
-    safe = PurePosixPath(_FORBIDDEN.sub("_", name).rstrip(". ") or "file")
-    return safe.stem.encode()[:_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_SUFFIX_CHARS]

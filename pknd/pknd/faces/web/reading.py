@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
 
 from aiohttp import web
 from markupsafe import Markup
@@ -13,6 +14,7 @@ from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.differences import suggested_places
+from pknd.faces.web.editing import may_tick
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, digest
 from pknd.faces.web.inbox import read_entries
@@ -22,6 +24,7 @@ from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import measures
 from pknd.formats.html.renderer import as_written
+from pknd.formats.html.tasks import with_buttons
 from pknd.library.authoring.link_targets import named_item
 from pknd.library.items.embeds import Text, assembled
 from pknd.library.items.links import PICTURES, player_of
@@ -117,12 +120,14 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
     """Render an item's text; None where it is not here, or says no more than the title."""
     if item.text is None or item.text.strip() == item.title:
         return None
+    # No text can know the mark, so an embedded note cannot tick the tasks around it.
+    mark = secrets.token_hex(8)
     if item.media_type == "text/markdown":
-        page = await face.renderer.markdown(item.text, item.title)
+        page = await face.renderer.markdown(item.text, item.title, tasks=mark if may_tick(item) else "")
     else:
         page = item.text if item.media_type == "text/html" else as_written(item.text)
     text = await with_embeds(face, Text(item.item, item.title, page, links_of_item(item)), item.audience)
-    return await asyncio.to_thread(assembled, text, clean)
+    return await asyncio.to_thread(lambda: with_buttons(assembled(text, clean), item.text or "", mark))
 
 
 async def _content(request: web.Request) -> web.StreamResponse:

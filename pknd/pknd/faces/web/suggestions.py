@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
 
 from aiohttp import web
 
-from pkn_protocol.control.items import EditRequest, ItemDetail
+from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pknd.faces.web.editing import change_in, context_of, editable
 from pknd.faces.web.editor import Sheet, submitted, values_of
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, field, go_to
 
 
 def routes() -> list[web.RouteDef]:
@@ -29,7 +28,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
     item = await editable(face, request.match_info["item"])
     if item.decides:
         return go_to(f"/items/{item.item}/edit")
-    return face.page(request, "suggest.html", values=values_of(item), **await _context(face, item))
+    return face.page(request, "suggest.html", values=values_of(item), **await context_of(face, item))
 
 
 async def _suggest(request: web.Request) -> web.StreamResponse:
@@ -37,15 +36,12 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
     item = await face.services.items.show(ref, fetch=False, timeout_s=0)
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
-        change = replace(await change_in(sheet, None), suggest=True, message=sheet.values.get("message", ""))
+        change = await change_in(sheet, item)
+        change = replace(change, suggest=True, message=sheet.values.get("message", ""))
         sent = await face.services.items.edit(ref, change)
         return f"/items/{sent.item}", sent.warnings
 
-    return await submitted(request, save, "suggest.html", **await _context(face, item))
-
-
-async def _context(face: Face, item: ItemDetail) -> dict[str, Any]:
-    return await context_of(face, item) | {"takes_no_files": True}
+    return await submitted(request, save, "suggest.html", **await context_of(face, item))
 
 
 async def _decline(request: web.Request) -> web.StreamResponse:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import Any
 
 from aiohttp import web
@@ -13,6 +14,8 @@ from pkn_protocol.control.pages import CutRequest, MergeRequest
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
+from pknd.faces.web.editing import context_of
+from pknd.faces.web.editor import Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to
 
 _WAIT_SECONDS = 10.0
@@ -95,10 +98,10 @@ async def _join(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     others, text = tuple(field(fields, "merged").split()), None
     if "text" in fields:
-        text = field(fields, "text")
-    elif other := field(fields, "cutting") or field(fields, "suggestion"):
+        return await _join_written(request, others)
+    if other := field(fields, "cutting") or field(fields, "suggestion"):
         others = (other,)
-    elif others:
+    elif others and "write" not in fields:
         first = await face.services.pages.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
             return go_to(f"/items/{first.item}")
@@ -112,7 +115,25 @@ async def _join(request: web.Request) -> web.StreamResponse:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
     found = choices(merged.text or "")
+    if found is None or "write" in fields:
+        values = {"text": merged.text or "", "merged": " ".join(merged.merged)}
+        return face.page(request, "join.html", values=values, **await context_of(face, detail))
     return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
+
+
+async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.StreamResponse:
+    """Join versions by a text from the editor."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    item = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+
+    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        wanted = MergeRequest(others, text=await sheet.attach(item))
+        merged = await face.services.pages.merge(ref, wanted, timeout_s=_WAIT_SECONDS)
+        if merged.published is None:
+            raise DomainError(ErrorCode.CONFLICT, "The text still has marks. Take them out.")
+        return f"/items/{merged.item}", merged.published.warnings
+
+    return await submitted(request, save, "join.html", **await context_of(face, item))
 
 
 def _place(named: tuple[str, Any]) -> int:

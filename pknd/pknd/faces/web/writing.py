@@ -64,6 +64,17 @@ async def _write(request: web.Request) -> web.StreamResponse:
     return await submitted(request, save, "write.html", **await _context(face))
 
 
+async def as_new(request: web.Request, reason: str) -> web.StreamResponse:
+    """Offer the text and files of another editor's form as a new item."""
+
+    async def refuse(_: Sheet) -> tuple[str, Sequence[str]]:
+        raise DomainError(ErrorCode.CONFLICT, reason)
+
+    return await submitted(
+        request, refuse, "write.html", action="/write", **await _context(request.app[FACE])
+    )
+
+
 async def _context(face: Face) -> dict[str, Any]:
     return {"near": await face.speakers(), "circles": await face.circles()}
 

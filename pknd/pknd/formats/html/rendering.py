@@ -56,6 +56,8 @@ _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
 """Of emoji. In `1:100:2` and `std::link::a` there are none."""
+_ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
+_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
 _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 
@@ -168,13 +170,14 @@ def _marked(state: StateInline, silent: bool) -> bool:
 
 
 def _emoji(state: StateCore) -> None:
-    """Replace GitHub's short names such as `:tada:`, but not in addresses."""
+    """Replace GitHub's short names such as `:tada:`, but not in addresses. Icons of MkDocs are left out."""
     for token in (one for text in state.tokens for one in text.children or ()):
         if token.type == "text" and "://" not in token.content and _SHORT_NAMES.search(token.content):
             # Its tables take longer to load than most texts to render.
             from emoji import emojize
 
-            token.content = _SHORT_NAMES.sub(lambda names: emojize(names[0], language="alias"), token.content)
+            words = _ICON.sub("", token.content)
+            token.content = _SHORT_NAMES.sub(lambda names: emojize(names[0], language="alias"), words)
 
 
 def _list_item(
@@ -234,7 +237,7 @@ def _captions(state: StateCore) -> None:
             continue
         if title := picture.attrs.get("title"):
             caption = [Token("text", "", 0, content=str(title))]
-        elif " " in picture.content.strip():
+        elif " " in picture.content.strip() and not _SUFFIX.search(picture.content):
             caption, picture.children = picture.children or [], []
         else:
             continue

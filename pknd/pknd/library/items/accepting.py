@@ -98,8 +98,9 @@ class Accepting:
         return await self._items.comment(ref)
 
     def arrived(self, records: Sequence[Record]) -> None:
-        """Look for edits, unless only items of others have come."""
-        if any(not one.is_item or one.author == self._env.keys.author for one in records):
+        """Look for edits, unless only items of others have come that are no files of an edit."""
+        me = self._env.keys.author
+        if any(not one.is_item or one.author == me or one.audience == circle_of_one(me) for one in records):
             self.look_for_work()
 
     def look_for_work(self) -> None:
@@ -117,6 +118,9 @@ class Accepting:
                     await self.accept(cid_text(cid), MergeRequest(), timeout_s=_FETCH_SECONDS)
                 except DomainError as error:
                     log.event("edit.not_accepted", LogLevel.WARNING, comment=cid_text(cid), error=error.code)
+                    if error.code is ErrorCode.UNREACHABLE:
+                        # Its files may come later.
+                        seen = {}
             self._seen = seen
 
     def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Cid]]:
@@ -178,7 +182,10 @@ class Accepting:
             return await self._items.told(now.versions[0].record, (), unchanged=True)
         whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
         change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
-        return await self._items.edit(cid_text(one.record.item_id), change, is_suggested=True)
+        sent = await self._items.attaching.from_friend(one.record, now.text, change)
+        published = await self._items.edit(cid_text(one.record.item_id), sent.request, is_suggested=True)
+        await sent.publish_files()
+        return published
 
     async def _reply(self, one: Suggested, head: Held, mark: str, version: tuple[Cid, ...]) -> None:
         await self._publisher.write_record(

@@ -34,7 +34,7 @@ from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.search.believed import document_of, is_text
 from pknd.base.errors import DomainError
-from pknd.base.services import PayloadContent, Upload
+from pknd.base.services import PayloadContent
 from pknd.formats.capture.files import shown as shown_path
 from pknd.formats.capture.tags import clean_tags
 from pknd.library.authoring.attachments import MARKUP
@@ -56,6 +56,7 @@ from pknd.library.authoring.successors import continued, note_on_others, notes_o
 from pknd.library.authoring.typed_folders import given_folder
 from pknd.library.authoring.verdicts import unconfirmed
 from pknd.library.authoring.web_pages import PageFetcher, WebPage
+from pknd.library.items.attaching import Attaching
 from pknd.library.items.bookmarks import BookmarkList
 from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.detail import detail_of
@@ -116,6 +117,7 @@ class Items:
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
         self.links = Linking(env.store, people)
         self.mentions = Mentions(env, people)
+        self.attaching = Attaching(env, publisher, self.contents)
         self._related = related
         self._media = media
         self._pages = pages
@@ -159,25 +161,18 @@ class Items:
         if request.path is not None and not request.path.lower().endswith(MARKUP):
             await self._env.store.write(lambda db: note_standalone(db, record.item_id))
 
-    async def upload(self, request: PublishRequest) -> Upload:
-        """Sign a copy of a file for a note. Nothing is stored or sent until the note is accepted."""
-        audience = find_audience(self._people.view, request.audience or PRIVATE)
-        request, publisher = replace(request, audience=audience, copy=True), self._publisher
-        ready = await asyncio.to_thread(
-            prepare, self._env.store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
-        )
-        if isinstance(ready, Unchanged):
-            raise TypeError("a copy is always a new item")
-        draft, made = ready[0].draft, ready[1]
-        if made is None:
-            epochs = {draft.audience: await publisher.epoch(draft.audience)}
-            [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
-        return Upload(cid_text(made.record.id), draft.captured.title, partial(publisher.write, [made]))
-
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
         """Write the next version, or send the change to the author. `is_suggested`: a reader wrote it."""
+        named = await self._env.store.read(lambda db: find_record(db, ref))
+        change = await self.attaching.from_disk(named, request)
+        published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
+        await change.publish_files()
+        return replace(published, warnings=(*change.notes, *published.warnings))
+
+    async def _edit(
+        self, ref: str, named: Held, request: EditRequest, file: str | None, *, is_suggested: bool
+    ) -> Published:
         me, store = self._env.keys.author, self._env.store
-        named = await store.read(lambda db: find_record(db, ref))
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, request)
         if not is_suggested:
@@ -202,7 +197,7 @@ class Items:
             item=held.record.item_id,
             replaces=going.replaces,
             links=links_after(item, request),
-            written_at=None if request.path is None else Path(request.path),
+            written_at=None if file is None else Path(file),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
             is_by_others=is_suggested,
@@ -211,7 +206,7 @@ class Items:
         )
         [made] = await self._publisher.publish([draft])
         note = await store.read(
-            lambda db: note_on_edit(db, held.record.item_id, request.path, is_suggested=is_suggested)
+            lambda db: note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
         )
         note += await store.read(lambda db: notes_on_past(db, made.record))
         return await self.told(made.record, (*notes_on(captured), *note))

@@ -1,8 +1,7 @@
-// What scripts add: results while one types, a preview, a few keys, news that appear by themselves.
+// What scripts add: results while one types, a few keys, news that appear by themselves.
 // Without this file every page reads, searches, writes and publishes all the same.
 "use strict";
 
-const PENDING = "/pending/"; // what a preview names and is no item yet
 const field = document.querySelector("[data-live]");
 const main = document.querySelector("main");
 
@@ -68,77 +67,6 @@ if (field) {
   });
 }
 
-// The preview follows the text.
-const sheet = document.querySelector("[data-preview]");
-const shown = document.querySelector("[data-shown]");
-const files = document.querySelector("#files");
-if (sheet && shown) {
-  const token = sheet.form.elements.token.value;
-  const base = sheet.form.elements.base?.value ?? "";
-  let waiting = 0;
-  let asked = 0;
-  const show = async () => {
-    const mine = ++asked;
-    const answer = await fetch("/preview", { method: "POST", body: new URLSearchParams({ token, base, text: sheet.value, attached: [...(files?.files || [])].map((one) => one.name).join("\n") }) });
-    if (!answer.ok || mine !== asked) return;
-    const page = document.createElement("template"); // nothing in it is loaded yet
-    page.innerHTML = await answer.text();
-    for (const link of page.content.querySelectorAll(`a[href^="${PENDING}"]`)) link.removeAttribute("href");
-    for (const picture of page.content.querySelectorAll(`img[src^="${PENDING}"]`)) {
-      const name = decodeURIComponent(picture.getAttribute("src").slice(PENDING.length).replace(/\/content$/, ""));
-      const file = [...(files?.files || [])].find((one) => one.name === name);
-      if (file && !file.type.startsWith("image/")) picture.replaceWith(name);
-      else if (file) picture.src = URL.createObjectURL(file);
-      else picture.removeAttribute("src");
-    }
-    shown.replaceChildren(page.content);
-    shown.closest(".preview").hidden = !sheet.value.trim();
-  };
-  sheet.addEventListener("input", () => {
-    clearTimeout(waiting);
-    waiting = setTimeout(show, 300);
-  });
-  if (sheet.value.trim()) show();
-  sheet.form.querySelector("button[name=preview]")?.remove(); // its page would come back without the chosen files
-
-  // A click on a link must not cost a text that is not published yet.
-  let sent = false;
-  sheet.form.addEventListener("submit", () => (sent = true));
-  sheet.addEventListener("input", () => (sent = false));
-  addEventListener("beforeunload", (event) => {
-    if (!sent && sheet.value !== sheet.defaultValue) event.preventDefault();
-  });
-}
-
-// Pictures that are dropped or pasted into the text stand where the cursor is, and travel with the form.
-if (sheet && files) {
-  const checkSize = () => {
-    const bytes = [...files.files].reduce((sum, file) => sum + file.size, 0);
-    files.setCustomValidity(bytes > Number(files.dataset.most) ? files.dataset.tooLarge : "");
-    files.reportValidity();
-  };
-  files.addEventListener("change", checkSize);
-  const put = (given, event) => {
-    if (!given.length) return;
-    event.preventDefault();
-    const all = new DataTransfer();
-    for (const file of files.files) all.items.add(file);
-    for (const file of given) {
-      const taken = new Set([...all.files].map((one) => one.name));
-      const [, stem, suffix] = /^(.*?)(\.[^.]*)?$/.exec(file.name.replace(/[()<>[\]]/g, "") || "picture");
-      let name = stem + (suffix || "");
-      for (let number = 2; taken.has(name); number++) name = `${stem}-${number}${suffix || ""}`;
-      all.items.add(new File([file], name, { type: file.type }));
-      sheet.setRangeText(`![${stem}](<${name}>)`, sheet.selectionStart, sheet.selectionEnd, "end");
-    }
-    files.files = all.files;
-    checkSize();
-    sheet.dispatchEvent(new Event("input"));
-  };
-  sheet.addEventListener("drop", (event) => put(event.dataTransfer.files, event));
-  sheet.addEventListener("paste", (event) => put(event.clipboardData.files, event));
-}
-
 // New things appear by themselves. A part is replaced when its digest changes, but never while it is in use.
 const followed = document.querySelector("[data-events]");
 if (followed) {
@@ -149,7 +77,7 @@ if (followed) {
   const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
     typedIn(part) ||
-    part.querySelector("details[open], :focus-visible") ||
+    part.querySelector("details[open]:not(.callout), :focus-visible, [aria-busy]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   const take = (page) => {
     clearTimeout(waiting);
@@ -162,7 +90,9 @@ if (followed) {
       if (inUse(old)) left = true;
       else {
         old.dataset.part = fresh.dataset.part;
+        const open = [...old.querySelectorAll("details.callout")].map((one) => one.open);
         old.innerHTML = fresh.innerHTML;
+        old.querySelectorAll("details.callout").forEach((one, index) => (one.open = open[index] ?? one.open));
       }
     }
     if (left) waiting = setTimeout(take, AGAIN_MS, page);

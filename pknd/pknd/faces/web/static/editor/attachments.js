@@ -1,0 +1,131 @@
+// Files that were chosen, pasted or dropped. They stand in the text by their names, and travel with the form.
+import { newId } from "./drafts.js";
+import { action, element, replace } from "./tools.js";
+
+export class Attachments {
+  all = []; // of { id, file, chosen }
+
+  constructor(field) {
+    const { form } = field;
+    this.field = field;
+    this.input = form.querySelector("#files");
+    this.list = form.querySelector("[data-attached]");
+    this.input?.addEventListener("change", () => {
+      const chosen = [...this.input.files];
+      this.input.value = "";
+      this.add(chosen, true);
+    });
+    form.addEventListener("paste", (event) => {
+      const { files, types } = event.clipboardData;
+      // Office programs put a picture of the copied words beside them.
+      const isText = types.includes("text/html") && !/^((https?|file|data):\S+)?$/.test(event.clipboardData.getData("text/plain").trim());
+      if (!files.length || isText) return;
+      event.preventDefault();
+      this.add(files);
+    }, true);
+    // A file that is dropped beside the text must not replace the page.
+    addEventListener("dragover", (event) => event.dataTransfer.types.includes("Files") && event.preventDefault());
+    addEventListener("drop", (event) => {
+      if (!event.dataTransfer.files.length) return;
+      event.preventDefault();
+      this.add(event.dataTransfer.files);
+    });
+    field.addEventListener("input", () => this.show());
+    form.addEventListener("formdata", ({ formData }) => {
+      for (const one of this.all) if (this.isSent(one)) formData.append("files", one.file);
+    });
+  }
+
+  static names(text, name) {
+    return [name, encodeURI(name)].some((one) => ["(", "<", "[[", '"', "]: "].some((before) => text.includes(before + one)));
+  }
+
+  // A screenshot that was taken out of the text again must not reach the readers.
+  isSent({ file, chosen }) {
+    return chosen || Attachments.names(this.field.value, file.name);
+  }
+
+  waiting() {
+    return [...this.field.form.querySelectorAll("[name=kept]")].map((box) => [box.value.replace(/^\w+\//, ""), box]);
+  }
+
+  say(words) {
+    const note = this.field.form.querySelector("[data-file-trouble]");
+    note.textContent = words;
+    if (words) note.scrollIntoView({ block: "nearest" });
+  }
+
+  add(files, chosen = false) {
+    if (!this.input) return this.say("The file was not attached.");
+    this.say("");
+    for (const given of files) {
+      if (this.all.reduce((sum, one) => sum + one.file.size, given.size) > Number(this.input.dataset.most)) {
+        this.say(`${given.name} was not attached. ${this.input.dataset.tooLarge}`);
+        continue;
+      }
+      const one = { id: newId(), chosen, file: new File([given], this.freeName(given.name, chosen), { type: given.type }) };
+      this.all.push(one);
+      if (!Attachments.names(this.field.value, one.file.name)) this.insert(one);
+      // A browser refuses to send a file that has changed on the disk, so it is copied now.
+      one.copied = given.arrayBuffer().then(
+        (bytes) => (one.file = new File([bytes], one.file.name, { type: given.type })),
+        () => {
+          this.remove(one);
+          this.say(`${given.name} was not attached: it is a folder, or cannot be read.`);
+        },
+      );
+    }
+    this.changed();
+  }
+
+  // A chosen file may fill a link that was just typed. It never replaces a picture that the text had.
+  freeName(given, chosen) {
+    const [, stem, suffix = ""] = /^(.+?)(\.[^.]*)?$/s.exec(given.replace(/[<>[\]"\\%|`;\n]/g, "").trim() || "file");
+    const taken = new Set([...this.all.map((one) => one.file.name), ...this.waiting().map(([name]) => name)]);
+    const text = chosen ? this.field.defaultValue : this.field.value;
+    let name = stem + suffix;
+    for (let number = 2; taken.has(name) || Attachments.names(text, name); number++) name = `${stem}-${number}${suffix}`;
+    return name;
+  }
+
+  static markdown({ name, type }) {
+    // Several words without a suffix would become a caption.
+    return `![${type.startsWith("image/") && !name.includes(" ") ? name.replace(/\.\w+$/, "") : name}](<${name}>)`;
+  }
+
+  insert({ file }) {
+    const { value, selectionEnd: at } = this.field;
+    const gap = /\S/.test(value.charAt(at - 1)) ? (value.slice(at).trim() ? " " : "\n\n") : "";
+    replace(this.field, at, at, gap + Attachments.markdown(file));
+  }
+
+  remove(one) {
+    this.all = this.all.filter((other) => other !== one);
+    const written = Attachments.markdown(one.file);
+    const at = this.field.value.indexOf(written);
+    if (at >= 0) replace(this.field, at, at + written.length, "");
+    this.changed();
+  }
+
+  // Take the files of a draft, in place of the copies that wait in the daemon.
+  restore(files) {
+    this.all.unshift(...files);
+    for (const [name, box] of this.waiting()) if (files.some((one) => one.file.name === name)) box.parentElement.remove();
+    this.changed();
+  }
+
+  changed() {
+    this.field.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+
+  show() {
+    this.list.replaceChildren(...this.all.map((one) => {
+      const row = element("li", {}, element("bdi", {}, one.file.name));
+      if (!Attachments.names(this.field.value, one.file.name)) {
+        row.append(element("small", {}, one.chosen ? "comes below the text" : "not in the text, so it is left out"), action("Insert", () => this.insert(one)));
+      }
+      row.append(Object.assign(action("Remove", () => this.remove(one)), { ariaLabel: `Remove ${one.file.name}` }));
+      return row;
+    }));
+  }
+}

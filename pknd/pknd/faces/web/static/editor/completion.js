@@ -1,0 +1,93 @@
+// Titles after [[ and people after @, in every textarea[data-complete]. Ctrl+Enter sends its form.
+import { element, inCodeBlock, lineStart, replace } from "./tools.js";
+
+const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![\p{L}\p{N}/`])@((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
+const popup = element("ul", { id: "completions", role: "listbox", ariaLabel: "Completions" });
+let open = null; // { field, choices, at }
+let asked = 0;
+
+function typed({ value, selectionStart, selectionEnd }) {
+  const line = value.slice(lineStart(value, selectionStart), selectionStart);
+  for (const [source, pattern] of Object.entries(SOURCES)) {
+    const found = selectionStart === selectionEnd && pattern.exec(line);
+    if (found && !inCodeBlock(value, selectionStart)) return { source, q: found[1], start: selectionStart - found[0].length };
+  }
+  return null;
+}
+
+function close() {
+  asked++;
+  for (const name of ["aria-controls", "aria-activedescendant"]) open?.field.removeAttribute(name);
+  open = null;
+  popup.remove();
+}
+
+function select(at) {
+  open.at = (at + open.choices.length) % open.choices.length;
+  [...popup.children].forEach((row, index) => (row.ariaSelected = index === open.at));
+  open.field.setAttribute("aria-activedescendant", popup.children[open.at].id);
+}
+
+function accept({ insert }) {
+  const { field } = open;
+  const now = typed(field);
+  const end = field.selectionEnd;
+  // Within a finished link, the rest of its title is replaced too.
+  const rest = /^[^[\]\n]*\]\]/.exec(field.value.slice(end))?.[0] ?? "";
+  if (now?.source === "titles") replace(field, now.start, end + rest.length, insert);
+  else if (now) replace(field, now.start, end, `${insert.trimEnd()} `);
+  close();
+}
+
+// A textarea does not tell where a letter is, so an unseen copy of it is measured.
+function placeAt(field, index) {
+  const letter = element("span", {}, field.value[index]);
+  const copy = element("div", { className: "measure" }, field.value.slice(0, index), letter, field.value.slice(index + 1, index + 40));
+  const style = getComputedStyle(field);
+  for (const name of ["fontFamily", "fontSize", "lineHeight", "padding", "direction", "tabSize"]) copy.style[name] = style[name];
+  copy.style.width = `${field.clientWidth}px`;
+  document.body.append(copy);
+  const box = field.getBoundingClientRect();
+  const top = box.top + letter.offsetTop - field.scrollTop;
+  const below = top + letter.offsetHeight;
+  const fitsBelow = below + popup.offsetHeight < visualViewport.height || top < popup.offsetHeight;
+  popup.style.top = `${scrollY + (fitsBelow ? below : top - popup.offsetHeight)}px`;
+  popup.style.left = `${Math.max(0, Math.min(box.left + letter.offsetLeft, document.documentElement.clientWidth - popup.offsetWidth))}px`;
+  copy.remove();
+}
+
+async function offer({ target: field, isComposing }) {
+  if (!field.matches("textarea[data-complete]") || isComposing) return;
+  const now = field === document.activeElement && typed(field);
+  if (!now) return close();
+  const mine = ++asked;
+  const item = /^\/items\/(\w+)/.exec(field.form.getAttribute("action"))?.[1];
+  const to = field.form.elements.to?.value ?? field.dataset.to;
+  const query = new URLSearchParams({ q: now.q, ...(to && { to }), ...(item && { item }) });
+  const choices = await fetch(`/complete/${now.source}?${query}`).then((answer) => answer.json()).catch(() => []);
+  if (mine !== asked) return;
+  if (!choices.length) return close();
+  open = { field, choices };
+  popup.replaceChildren(...choices.map((one, index) =>
+    element("li", { id: `completion-${index}`, role: "option", onclick: () => accept(one) }, element("bdi", {}, one.label), " ", element("small", {}, one.detail ?? "")),
+  ));
+  document.querySelector("main").append(popup);
+  field.setAttribute("aria-controls", popup.id);
+  select(0);
+  placeAt(field, now.start);
+}
+
+document.addEventListener("input", offer);
+document.addEventListener("compositionend", offer);
+document.addEventListener("focusout", close);
+document.addEventListener("mousedown", (event) => (popup.contains(event.target) ? event.preventDefault() : close()));
+document.addEventListener("keydown", (event) => {
+  if (!event.target.matches("textarea[data-complete]") || event.isComposing) return;
+  if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit();
+  else if (["Escape", "ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return close();
+  else if (open && event.key === "ArrowDown") select(open.at + 1);
+  else if (open && event.key === "ArrowUp") select(open.at - 1);
+  else if (open && ["Enter", "Tab"].includes(event.key)) accept(open.choices[open.at]);
+  else return;
+  event.preventDefault();
+}, true);

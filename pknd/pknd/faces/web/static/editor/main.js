@@ -1,0 +1,31 @@
+// What scripts add to the editor. Without them its form still previews, attaches and publishes.
+import { Attachments } from "./attachments.js";
+import { autosave } from "./autosave.js";
+import { formatting } from "./formatting.js";
+import { preview } from "./preview.js";
+
+const form = document.querySelector("[data-editor]");
+const { text, title } = form.elements;
+const attachments = new Attachments(text);
+
+text.setSelectionRange(text.value.length, text.value.length);
+formatting(text, form.querySelector("[role=toolbar]"));
+autosave(form, attachments);
+preview(text, attachments);
+
+form.querySelector("[data-attach]")?.addEventListener("click", () => attachments.input.click());
+title?.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.isComposing) return;
+  event.preventDefault();
+  text.focus();
+});
+
+// A double click must not publish twice.
+const DOUBLE_CLICK_MS = 3000;
+let sent = -Infinity;
+form.addEventListener("submit", (event) => {
+  if (event.timeStamp - sent < DOUBLE_CLICK_MS) event.preventDefault();
+  if (event.defaultPrevented) return;
+  sent = event.timeStamp;
+  form.querySelector("[data-draft-state]").textContent = "Sending…";
+});

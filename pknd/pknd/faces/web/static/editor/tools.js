@@ -1,0 +1,32 @@
+// Small tools of the editor's scripts.
+
+export function element(tag, properties, ...children) {
+  const made = Object.assign(document.createElement(tag), properties);
+  made.append(...children);
+  return made;
+}
+
+export const action = (words, onclick) => element("button", { type: "button", className: "plain", onclick }, words);
+
+// Change a text as typing would. Only execCommand keeps the browser's history for undo.
+export function replace(field, start, end, text, from = start + text.length, to = from) {
+  field.focus();
+  field.setSelectionRange(start, end);
+  const changes = text !== field.value.slice(start, end);
+  if (changes && !(field === document.activeElement && document.execCommand(text ? "insertText" : "delete", false, text))) {
+    field.setRangeText(text);
+    field.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+  field.setSelectionRange(from, to);
+}
+
+export const lineStart = (text, at) => (at ? text.lastIndexOf("\n", at - 1) + 1 : 0);
+
+export function inCodeBlock(text, at) {
+  let open = "";
+  for (const [, fence] of text.slice(0, at).matchAll(/^[ \t>]*(`{3,}(?!.*`)|~{3,})/gm)) {
+    if (!open) open = fence;
+    else if (fence.startsWith(open)) open = "";
+  }
+  return Boolean(open);
+}

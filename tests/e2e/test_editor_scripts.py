@@ -1,0 +1,61 @@
+"""The editor in a real browser: keys, completion, files, drafts and tasks."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, expect
+
+from tests.support.chromium import PASTE, Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import Node, running, wait_for
+from tests.support.photos import photo
+
+pytestmark = pytest.mark.needs("chromium")
+expect.set_options(timeout=20_000)
+
+
+def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: Path) -> None:
+    anna = Node("Anna", tmp_path)
+    with running(anna), closing(Visit(chromium, anna)) as visit:
+        anna.publish("# Tide tables")
+        item = anna.publish("# Trip\n\nAt nine.\n\nBring:\n\n")
+        page, address = visit.page, f"{visit.page.url}items/{item}/edit"
+        page.goto(address)
+        text, keys = page.locator("#text"), page.keyboard
+        before = text.input_value()
+        text.focus()
+        keys.type("- [ ] Boots\nSocks")
+        for key in ("Tab", "ControlOrMeta+i", "ControlOrMeta+z", "ControlOrMeta+b", "End"):
+            keys.press(key)
+        keys.type("\n\n\n1. [[Tid")
+        expect(page.get_by_role("option")).to_contain_text(["Tide tables"])
+        keys.type("\n\nGo")
+        expect(text).to_have_value(f"{before}- [ ] Boots\n  - [ ] **Socks**\n\n1. [[Tide tables]]\n2. Go")
+
+        for _ in range(3):
+            text.evaluate(PASTE, list(photo("PNG")))
+        keys.press("ControlOrMeta+z")
+        page.set_input_files("#files", {"name": "tides (1).csv", "mimeType": "text/csv", "buffer": b"a,b"})
+        expect(page.get_by_text("Draft saved")).to_be_visible()
+        page.close()
+
+        (tmp_path / "trip.md").write_text(before.replace("nine", "ten"))
+        anna.pkn("edit", item, str(tmp_path / "trip.md"))
+        page = visit.context.new_page()
+        page.goto(address)
+        expect(page.get_by_text("changed meanwhile")).to_be_visible()
+        expect(page.locator("[data-shown] img[src^=blob]")).to_have_count(2)
+        page.locator("#text").press("ControlOrMeta+Enter")
+        expect(page.locator("#note")).to_contain_text("At ten.")
+        names = {one["name"] for one in anna.pkn("show", item)["linked"] if one["title"] != "Tide tables"}
+        assert names == {"flock.png", "flock-2.png", "tides (1).csv"}
+
+        page.wait_for_load_state()
+        for task in ("Boots", "Socks"):
+            page.get_by_role("checkbox", name=task).click()
+        wait_for("both ticks", lambda: anna.pkn("show", item)["text"].count("[x]") == 2)
+        page.goto(address)
+        expect(page.locator("[data-draft]")).to_be_empty()

@@ -1,0 +1,118 @@
+"""The editor's form without scripts: files, tasks, and texts that changed while it was open."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import aiohttp
+from lxml import html
+
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.summaries import ListFilter
+from tests.support.authoring import TEXT, friends, reaches, seen
+from tests.support.inside import Inside, until_so
+from tests.support.page import KEY, Browser, published
+from tests.support.page import anna as anna
+from tests.support.page import browser as browser
+from tests.support.photos import photo
+
+
+async def submit(browser: Browser, page: str, *files: tuple[str, bytes], **typed: str) -> str:
+    """Send the editor's form as it stands in a page, with some changes."""
+    [form] = html.fromstring(page).xpath("//form[@data-editor]")
+    fields = [(name, value.removeprefix("\n")) for name, value in form.form_values() if name not in typed]
+    data = aiohttp.FormData([*fields, *typed.items()], quote_fields=False)
+    for name, content in files:
+        data.add_field("files", content, filename=name)
+    async with browser.session.post(browser.address + form.action, data=data) as answer:
+        return await answer.text()
+
+
+async def titles(person: Inside) -> dict[str, str]:
+    return {one.title: one.item for one in (await person.daemon.library.items.listed(ListFilter())).items}
+
+
+async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, browser: Browser) -> None:
+    items, text = anna.daemon.library.items, '![](a%20b.png "One") ![[c.png|40]] %%![](mine.png)%%'
+    files = [(name, photo("PNG")) for name in ("a b.png", "c.png", "mine.png")]
+    page = await submit(browser, (await browser.get("/write"))[1], *files, title="Pay", text=KEY)
+    page = await submit(browser, page, ("c.png", photo("JPEG")), text=text, preview="1")
+    async with browser.session.get(browser.address + html.fromstring(page).xpath("//img/@src")[0]) as answer:
+        assert await answer.read() == files[0][1]
+    assert not await titles(anna)
+    page = await submit(browser, page)
+    pictures = {one.removesuffix("/content") for one in html.fromstring(page).xpath("//article//img/@src")}
+    assert len(pictures) == 3 and "hidden comment stays" in page
+    note = await items.show((await titles(anna))["Pay"], fetch=False, timeout_s=1)
+    assert (await seen(anna.daemon, note.hidden_comments[0][6:-3])).audience == "private"
+    await items.retract(note.item)
+    assert 200 not in [(await browser.get(one))[0] for one in pictures]
+
+
+async def test_a_tick_finds_its_task_after_other_edits(anna: Inside, browser: Browser) -> None:
+    text = "%%\n- [ ] Salt\n%%\n```\n- [ ] Salt\n```\n- [ ] Salt\n\n> 1. [ ] Salt\r\n> 2. [X] Rye\n"
+    item = await published(anna, text)
+    _, second, third = html.fromstring((await browser.get(f"/items/{item}"))[1]).find_class("task")
+    await anna.daemon.library.items.edit(item, EditRequest(text=f"- [ ] New\n\n{text}"))
+    for task in (second, second, third):
+        await browser.send(f"/items/{item}/tasks", **{task.get("name"): task.get("value")})
+    now = await anna.daemon.library.items.show(item, fetch=False, timeout_s=1, hidden=True)
+    assert now.text == "- [ ] New\n\n" + text.replace("1. [ ]", "1. [x]").replace("[X]", "[ ]")
+    assert now.versions == 4
+    assert "changed meanwhile" in (await browser.send(f"/items/{item}/tasks", done="gone"))[1]
+    assert 'class="task"' not in (await browser.get(f"/items/{item}@1"))[1]
+
+
+async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside, browser: Browser) -> None:
+    library, item = anna.daemon.library, await published(anna, "# Rye")
+    await library.items.edit(item, EditRequest(text=TEXT))
+    _, opened = await browser.get(f"/items/{item}/edit")
+    await library.items.edit(item, EditRequest(text=TEXT.replace("230", "240")))
+    await submit(browser, opened, text=TEXT.replace("230", "250"))
+    _, page = await browser.send(f"/items/{item}/merge", write="1")
+    page = await submit(browser, page, ("oven.png", photo("PNG")))
+    assert "240" in page and "250" in page and "data-returned" in page
+    await submit(browser, page, text=TEXT.replace("230", "245"))
+    joined = await seen(anna.daemon, item)
+    assert (len(joined.heads), len(joined.linked)) == (1, 1)
+
+    await library.pages.drop_old(item)
+    page = await submit(browser, opened, text="Spelt.")
+    assert "cannot be merged" in page
+    await submit(browser, page)
+    assert (await seen(anna.daemon, item)).text == "Spelt."
+
+    await library.items.retract(item)
+    page = await submit(browser, opened, title="Emmer", text="Emmer is old.")
+    await submit(browser, page, to="private")
+    assert "Emmer" in await titles(anna)
+
+
+async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: Path) -> None:
+    for name in ("loaf.png", "passport.png"):
+        (tmp_path / name).write_bytes(photo("PNG"))
+    text = f"{TEXT}\n![](passport.png)\n"
+    (tmp_path / "rye.md").write_text(f"{text}\n![Loaf](loaf.png) ![](lost.png)\n")
+    change = EditRequest(path=str(tmp_path / "rye.md"), files_in=str(tmp_path))
+    async with friends(tmp_path) as (ann, ben):
+
+        async def edited(audience: str) -> str:
+            page = await ann.library.items.publish(
+                PublishRequest(text=text, kind=Kind.PAGE, audience=audience)
+            )
+            await reaches(ben, page)
+            assert '"lost.png" is not attached' in (await ben.library.items.edit(page.id, change)).warnings[1]
+
+            async def files() -> list[tuple[str | None, str]]:
+                linked = (await seen(ann, page.id)).linked
+                return [(one.name, (await seen(ann, one.id)).audience) for one in linked]
+
+            await until_so("the picture", files, [("loaf.png", audience)])
+            return page.id
+
+        await edited("trusted")
+        page = await edited("public")
+        before = (await seen(ben, page)).text
+        await ben.library.items.edit(page, change)
+        assert (await seen(ben, page)).text == before
