@@ -24,7 +24,7 @@ from pknd.formats.embedding.embedder import Download, Embedder
 from pknd.formats.embedding.models import TOKENIZER, fingerprint
 
 ROUNDS = 5
-KINDS = (("passages", 160, 1, 12), ("summaries", 50, 6, 30), ("questions", 12, 1, 40))
+KINDS = (("passages", 160, 3, 12), ("summaries", 50, 9, 36), ("questions", 12, 1, 40))
 """Name, words of a text, texts in a request as the daemon sends them, and texts in a round."""
 
 

@@ -32,14 +32,9 @@ def _of(held: Collection, member: Member) -> list[Figure]:
         return mean(ndcg(member.found(text), held.grades.get(number, {})) for number, text in asked.items())
 
     chance = random.Random(1)
-    stems = Counter(stem for text in held.documents.values() for stem in set(analyse(text, "en")))
+    stems = _frequencies(held)
     whole = {number: _words(text) for number, text in held.queries.items()}
-    short = {
-        number: sorted((word for word in words if stems[_stem(word)]), key=lambda word: stems[_stem(word)])[
-            :3
-        ]
-        for number, words in whole.items()
-    }
+    short = rarest_words(held)
     figures = [
         Figure(
             f"{held.name}, questions as pasted",
@@ -62,6 +57,17 @@ def _of(held: Collection, member: Member) -> list[Figure]:
         changed = mean(bool(ask(member.client, f"{word} method")["corrected"]) for word in absent)
         figures.append(Figure(f"{held.name}, right words and names changed", 100 * changed, "%", 5))
     return figures
+
+
+def rarest_words(held: Collection) -> dict[str, list[str]]:
+    """Return of each question the three rarest words that some text has."""
+    stems = _frequencies(held)
+    known = {key: [one for one in _words(text) if stems[_stem(one)]] for key, text in held.queries.items()}
+    return {key: sorted(words, key=lambda one: stems[_stem(one)])[:3] for key, words in known.items()}
+
+
+def _frequencies(held: Collection) -> Counter[int]:
+    return Counter(stem for text in held.documents.values() for stem in set(analyse(text, "en")))
 
 
 def _words(text: str) -> list[str]:

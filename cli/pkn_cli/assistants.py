@@ -85,7 +85,7 @@ class _Tools:
         self._allowed = allowed
 
     def search(self, question: str, limit: int = 10) -> JsonObject:
-        """Search the notes by words. "A phrase" in quotes, -without, tag:T and author:NAME narrow it down."""
+        """Search by words or a whole question. "A phrase", -without, tag:T and author:NAME narrow it."""
         scope = Scope.HORIZON if self._allowed.people else Scope.LOCAL
         result = self._client.call(QUERY, QueryRequest(question, limit=self._more(limit), scope=scope))
         # The hint depends on whether anything was found, a private note too.
@@ -97,6 +97,8 @@ class _Tools:
                 hints.append(f'{done} "{one.instead}" instead of "{one.word}"')
         if result.unquoted and notes:
             hints.append("no note has the phrase; these have its words")
+        if result.meaning_problem:
+            hints.append("searched by words only; try other words too")
         if result.arriving:
             hints.append("notes are still arriving; ask again in a moment")
         return {"notes": notes, "hint": "; ".join(hints)}
@@ -236,6 +238,7 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "kind": item.kind,
         "tags": item.tags,
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,
+        **({"by_meaning": True} if isinstance(item, Hit) and item.by_meaning else {}),
         **_citation(item.item, item.time, item.audience),
     }
 

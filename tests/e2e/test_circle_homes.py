@@ -9,6 +9,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from tests.support.harness import Node, running, wait_for
+from tests.support.homes import damage
 from tests.support.inside import Inside, until
 from tests.support.machines import another_machine, join, until_read, write
 
@@ -19,15 +20,6 @@ def listed(node: Node) -> set[str]:
 
 def withheld(node: Node) -> int:
     return int(node.pkn("circle", "show", "aero")["work"]["withheld_total"])
-
-
-def damage(node: Node, table: str) -> None:
-    [(offset,)] = node.asked_of_disk(
-        "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table
-    )
-    with (node.home / "pkn.db").open("r+b") as file:
-        file.seek(offset)
-        file.write(bytes(512))
 
 
 @pytest.mark.long

@@ -66,3 +66,12 @@ def undo_migration(db: sqlite3.Connection) -> None:
 
 def garbage(path: Path) -> None:
     path.write_bytes(b"not a database " * 1000)
+
+
+def damage(node: Node, table: str) -> None:
+    [(offset,)] = node.asked_of_disk(
+        "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = ?", table
+    )
+    with (node.home / "pkn.db").open("r+b") as file:
+        file.seek(offset)
+        file.write(bytes(512))

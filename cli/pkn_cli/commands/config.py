@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import click
@@ -11,8 +12,10 @@ from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.meaning import wait_for_model
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip, columns
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.routes import Route
 from pkn_protocol.control.status import (
     SET_SETTING,
@@ -72,6 +75,8 @@ def get_setting(app: App, key: str) -> None:
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
     """Change a setting."""
+    if key == "meaning" and value.lower() not in ("", OFF, *MODEL_BYTES) and Path(value).is_dir():
+        value = str(Path(value).resolve())
     _show_changed(app, *_ask(app, SET_SETTING, "set", key, value))
 
 
@@ -97,6 +102,8 @@ def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonO
 def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     setting = app.result(Setting, reply)
     app.say(f"{harmless(setting.key)} = {harmless(setting.value)}")
+    if setting.key == "meaning" and running:
+        wait_for_model(app)
     if setting.needs_restart and running:
         app.note(f"the new value applies from the next start on: {app.typed('down')}, then {app.typed('up')}")
 

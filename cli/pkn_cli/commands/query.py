@@ -50,6 +50,7 @@ from pkn_protocol.control.query import (
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
+@click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
 @click.option(
     "--timeout",
@@ -71,6 +72,7 @@ def query(
     everyone: bool,
     each: bool,
     as_typed: bool,
+    words_only: bool,
     explain: bool,
     timeout: float,
 ) -> None:
@@ -98,11 +100,18 @@ def query(
         circle=circle,
         explain=explain,
         each=each,
+        words_only=words_only,
         as_typed=as_typed,
         timeout_ms=max(round(timeout * 1000), 1),
     )
-    reply = _final(app, request)
-    _print(app, app.result(QueryResult, reply), local=local, timeout_ms=request.timeout_ms)
+    result = app.result(QueryResult, _final(app, request))
+    _print(app, result, local=local, timeout_ms=request.timeout_ms)
+    if result.meaning_problem:
+        app.note(harmless(result.meaning_problem))
+    elif result.meaning_may_help:
+        from pkn_cli.output.meaning import offer
+
+        app.note(offer(app))
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:

@@ -9,6 +9,7 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
 from pkn_cli.reminders import is_due
@@ -63,6 +64,7 @@ def status(app: App, review: bool, yes: bool) -> None:
                 f"{size(about.own_bytes)} of yours, {size(about.held_bytes)} for others "
                 f"(at most {size(about.max_disk_bytes)})",
             ),
+            ("meaning", state_line(about.meaning)),
             ("backup", _backup(about.backup)),
         ]
     )

@@ -41,6 +41,9 @@ def print_hit(rank: int, hit: Hit) -> None:
         click.echo(f"{_INDENT}{dim(_variants(hit.variants))}")
     if hit.explain is not None:
         factors = ", ".join(f"{harmless(name)} {value:.3g}" for name, value in hit.explain.items())
+        if hit.text_parts:
+            parts = " + ".join(f"{harmless(name)} {value:.3g}" for name, value in hit.text_parts.items())
+            factors += f"; text is {parts}"
         for line in wrap(f"score {hit.score:.3g}: {factors}", prose_columns() - len(_INDENT)):
             click.echo(f"{_INDENT}{dim(line)}")
 
@@ -59,6 +62,8 @@ def _about(hit: Hit) -> list[str]:
         parts.append("summaries found false")
     parts.append(age(hit.time))
     parts.extend(map(verdict_words, hit.verdicts[:1]))
+    if hit.by_meaning:
+        parts.append("found by meaning")
     if not hit.confirmed:
         parts.append("phrase not confirmed")
     if hit.kind != "note":

@@ -22,6 +22,7 @@ from pknd.library.items.summaries import online_holders
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
 from pknd.library.search.discovering import Discovering
+from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.reading import TextReader
 from pknd.library.search.responder import Responder
 from pknd.library.search.service import Queries
@@ -70,8 +71,9 @@ class LibraryWing:
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
-        self.queries = Queries(env, config, people, channel, sync, fetcher.withheld, holders)
-        self.discovering = discovering = Discovering(env, config, people, holders)
+        self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
+        self.queries = Queries(env, config, people, channel, sync, fetcher.withheld, holders, meaning)
+        self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
         self.news = NewsFeed(env, config, people, gatherer, holders)
         self.identity = Identity(env, storage.home.keys, publisher, people)
@@ -97,11 +99,12 @@ class LibraryWing:
         # It is news that somebody joined by an invitation, or joined or left a circle.
         social.people.refreshed.add(gatherer.wake_followers)
         social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)
-        storage.config_changed.add(self._rename)
+        storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
             "edits": self.pages.accepting.run,
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
+            "meaning": meaning.run,
             "news": gatherer.run,
         }
 

@@ -30,7 +30,10 @@ class Scope(StrEnum):
 class QueryRequest:
     """`query` as typed: words, "a phrase", -without; `since` in ms since the epoch. `each`: copies and
     cuttings of one text are results of their own. `circle`: only items for this audience. `as_typed`: no word
-    is corrected, and no phrase given up."""
+    is corrected, and no phrase given up.
+
+    `words_only`: meaning does not count, so the query waits for no model.
+    """
 
     query: str
     tags: tuple[str, ...] = ()
@@ -44,6 +47,7 @@ class QueryRequest:
     timeout_ms: int = between(1, MOST_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
     circle: str | None = None
     as_typed: bool = False
+    words_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +88,11 @@ class Hit(ItemSummary):
     `confirmed`: the phrases that were asked for are in its text, title or excerpt, as was seen here or as
     somebody says who holds it; otherwise only their words are known to be in it. `variants` are other matches
     that are the same text, best first, MOST_VARIANTS at most. `remarks` are comments on it that match, by the
-    user and people within the horizon, best first, MOST_FOUND_COMMENTS at most."""
+    user and people within the horizon, best first, MOST_FOUND_COMMENTS at most.
+
+    `by_meaning`: it has no word of the query. `text_parts` comes with `explain` where meaning counts: `words`
+    and `meaning`, whose sum is the factor `text`.
+    """
 
     score: float
     passage: str | None = None
@@ -95,6 +103,8 @@ class Hit(ItemSummary):
     remarks: tuple[FoundComment, ...] = ()
     folder: str = "/"
     attached_to: ParentNote | None = None
+    by_meaning: bool = False
+    text_parts: Mapping[str, float] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +125,11 @@ class QueryResult:
     final result alone, what may have been meant by words that nothing has. `corrected`: those that were
     looked for instead. `unquoted`: nothing has the phrases, and this query without them finds something; any
     `hits` are its. `arriving`: items are still being fetched or read, so a result without hits is not
-    complete."""
+    complete.
+
+    `meaning_problem` says why the chosen model was not used. `meaning_may_help`: none is chosen, and the
+    result is poor.
+    """
 
     query: str
     complete: bool
@@ -129,6 +143,8 @@ class QueryResult:
     corrected: tuple[Suggestion, ...] = ()
     unquoted: str = ""
     arriving: bool = False
+    meaning_problem: str = ""
+    meaning_may_help: bool = False
 
 
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}

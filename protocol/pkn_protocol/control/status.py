@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 
@@ -72,6 +73,8 @@ class Status:
     friends are to give back whom the user trusts, and for a day after. `removed`: this machine has learnt
     that it was removed from the user's devices. `old_trust` is a sentence that names the readers while
     they may be out of date (`/v1/review`).
+
+    `meaning` is the state of search by meaning.
     """
 
     id: str
@@ -102,6 +105,7 @@ class Status:
     removed: bool = False
     alerts: tuple[Alert, ...] = ()
     old_trust: str | None = None
+    meaning: MeaningState | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -172,6 +172,11 @@ def without_phrases(text: str) -> str:
     )
 
 
+def wanted_text(text: str) -> str:
+    """Return a query without its exclusions and quotes."""
+    return " ".join(part for part, _, out in _parts(text) if not out)
+
+
 def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] | None:
     """Return the query and statistics to send to peers, or None if no term is left.
 

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.control.references import ITEM_LINK, without_address
@@ -116,6 +117,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
             limit=_LIVE_HITS if is_live else wanted.limit,
             scope=Scope.EVERYONE if wanted.everyone and not is_live else scope,
             explain=not is_live,
+            words_only=is_live,
             timeout_ms=_LIVE_MS if is_live else _ASK_MS,
             as_typed=wanted.as_typed,
         )
@@ -141,6 +143,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
+        model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
         near=near,
@@ -171,11 +174,11 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
     """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
     if ask.as_typed or not _UNFINISHED.search(typed):
         return await _answer(face, ask)
-    begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL)
+    begun = replace(ask, query=f"{ask.query}*", scope=Scope.LOCAL, words_only=True)
     if is_live:
         return await _answer(face, begun)
     result = await _answer(face, ask)
-    if not result.hits or result.corrected:
+    if all(hit.by_meaning for hit in result.hits) or result.corrected:
         completed = await _answer(face, begun)
         if completed.hits and not completed.corrected:
             return completed

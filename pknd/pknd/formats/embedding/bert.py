@@ -1,6 +1,6 @@
 """The forward pass of a BERT encoder, on weights in the safetensors format.
 
-Activations have a column for each token. The texts of a batch lie side by side, so none is padded.
+Activations have a column for each token. The texts of a batch lie side by side, not padded to one length.
 """
 
 from __future__ import annotations
@@ -23,6 +23,10 @@ _TYPES = {"F32": "<f4", "F16": "<f2"}
 _MOST_HEADER_BYTES = 1024 * 1024
 _CACHED_FLOATS = 32 * 1024
 """Several passes over an array are made in pieces that stay in the CPU's cache."""
+_LANES = 16
+"""BLAS is much slower with a number of columns that is no multiple of this."""
+_SAFE_EXPONENT = 80.0
+"""Powers of two within this range neither overflow nor become denormal, which is slow."""
 _GELU = math.sqrt(2 / math.pi)
 
 
@@ -88,7 +92,8 @@ class _Norm:
 class _Layer:
     def __init__(self, tensors: _Tensors, name: str, config: Mapping[str, Any]) -> None:
         self._heads, epsilon = config["num_attention_heads"], config["layer_norm_eps"]
-        scale = math.sqrt(self._heads / config["hidden_size"])
+        # With log2(e) in the queries, the softmax can use the quicker exp2.
+        scale = math.sqrt(self._heads / config["hidden_size"]) * math.log2(math.e)
         self._query = _Linear(tensors, f"{name}.attention.self.query", scale)
         self._key = _Linear(tensors, f"{name}.attention.self.key")
         self._value = _Linear(tensors, f"{name}.attention.self.value")
@@ -105,15 +110,16 @@ class _Layer:
     def _attention(self, x: Floats, texts: Sequence[slice]) -> Floats:
         shape = (self._heads, -1, x.shape[1])
         query, key, value = (linear(x).reshape(shape) for linear in (self._query, self._key, self._value))
-        out = np.empty_like(value)
+        out = np.zeros_like(value)
         for text in texts:
             ones = np.ones((1, text.stop - text.start), np.float32)
             step = max(1, 4 * _CACHED_FLOATS // ones.size**2)
             for head in range(0, self._heads, step):
                 part = np.s_[head : head + step, :, text]
                 scores = key[part].transpose(0, 2, 1) @ query[part]
-                scores -= scores.max(axis=1, keepdims=True)
-                np.exp(scores, out=scores)
+                if max(scores.max(), -scores.min()) > _SAFE_EXPONENT:
+                    scores = (scores - scores.max(axis=1, keepdims=True)).clip(-_SAFE_EXPONENT, 0)
+                np.exp2(scores, out=scores)
                 np.divide(value[part] @ scores, ones @ scores, out=out[part])
         return out.reshape(x.shape)
 
@@ -153,6 +159,7 @@ class Bert:
         texts = [slice(*ends) for ends in pairwise(accumulate(map(len, batch), initial=0))]
         words = self._tensors.rows("embeddings.word_embeddings.weight", [one for ids in batch for one in ids])
         x = self._norm(words.T.copy(), np.concatenate([self._positions[: len(ids)] for ids in batch]).T)
+        x = np.pad(x, ((0, 0), (0, -x.shape[1] % _LANES)))
         for layer in self._layers:
             x = layer(x, texts)
         return [x[:, text] for text in texts]

@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, WhoRequest
 from pkn_protocol.control.errors import ErrorCode
@@ -19,6 +21,7 @@ from pknd.base.errors import DomainError
 from pknd.library.authoring.references import find_item
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.search.local import LocalHit, local_query, statistics_of
+from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts
 from pknd.library.search.understanding import Understood, understand
@@ -28,6 +31,9 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, collection, query_languages
 from pknd.storage.store.records.lookup import Filter, Held
+
+if TYPE_CHECKING:
+    from pknd.library.search.meaning.ranking import Question
 
 MATCHES = 200
 """The best items on a subject, from which its experts are known."""
@@ -42,7 +48,9 @@ class Discovering:
         config: ConfigFile,
         people: CurrentView,
         holders: Callable[[], Holders],
+        meaning: Meaning,
     ) -> None:
+        self._meaning = meaning
         self._env = env
         self._people = people
         self._holders = holders
@@ -55,11 +63,12 @@ class Discovering:
         Raises:
             DomainError: the query cannot be read.
         """
+        question, _ = await self._meaning.question(request.query)
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Experts:
             understood = self._understood(db, request)
-            ranked, held = self._experts(db, understood.query, view, private=request.private)
+            ranked, held = self._experts(db, understood.query, view, question, private=request.private)
             return Experts(
                 request.query,
                 tuple(
@@ -72,7 +81,7 @@ class Discovering:
         return await self._env.store.read(work)
 
     async def related(self, ref: str, *, limit: int) -> Related:
-        """Find the items that are like another, by its most telling words.
+        """Find the items that are like another, by its most telling words and its meaning.
 
         Raises:
             DomainError: no such item.
@@ -90,7 +99,8 @@ class Discovering:
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
-        hits = self._matches(db, _query_like(db, held), self._people.view, limit + _OWN_VERSIONS, weights)
+        query, question = _query_like(db, held), self._meaning.like(db, held.rowid)
+        hits = self._matches(db, query, question, self._people.view, limit + _OWN_VERSIONS, weights)
         others = [hit.held for hit in hits if hit.held.record.item_id != held.record.item_id]
         return others[:limit]
 
@@ -101,10 +111,16 @@ class Discovering:
         return may_know(ranked, view.me, question.record.author)
 
     def _experts(
-        self, db: sqlite3.Connection, query: Query, view: PeopleView, *, private: bool = True
+        self,
+        db: sqlite3.Connection,
+        query: Query,
+        view: PeopleView,
+        question: Question | None = None,
+        *,
+        private: bool = True,
     ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
         """Collect the people with what they published; questions do not count."""
-        hits = self._matches(db, query, view, MATCHES)
+        hits = self._matches(db, query, question, view, MATCHES)
         known = [
             hit
             for hit in hits
@@ -133,18 +149,22 @@ class Discovering:
         self,
         db: sqlite3.Connection,
         query: Query,
+        question: Question | None,
         view: PeopleView,
         limit: int,
         rank_weights: Weights | None = None,
     ) -> list[LocalHit]:
-        if not query.terms:
+        if not query.terms and question is None:
             return []
         index = IndexReader(db)
-        return local_query(
+        statistics = statistics_of(db, query, index, self._strangers.left_out(db, view.distances))
+        wanted = Filter(now=self._env.now())
+        ranked = partial(
+            local_query,
             db,
             query,
-            statistics_of(db, query, index, self._strangers.left_out(db, view.distances)),
-            Filter(now=self._env.now()),
+            statistics,
+            wanted,
             limit=limit,
             text_of=lambda _db, _held: None,
             distances=view.distances,
@@ -152,6 +172,19 @@ class Discovering:
             colleagues=view.colleagues,
             index=index,
             rank_weights=rank_weights or self._config.config.rank_weights,
+        )
+        if question is None:
+            return ranked()
+        return question.blended(
+            db,
+            ranked(),
+            query,
+            statistics,
+            wanted,
+            index=index,
+            ranker=lambda scored: ranked(scored=scored),
+            doubted=view.doubted,
+            limit=limit,
         )
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
-from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.control.query import Hit, QueryRequest
 from pkn_protocol.search.filters import TypedFilters
+from pkn_protocol.search.meaning import is_question
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.text.analysis import is_single_unspaced
 
@@ -32,6 +34,14 @@ def hint_for(query: Query, *, found: bool) -> str:
             "search for two characters or more"
         )
     return ""
+
+
+def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
+    """Tell whether nothing is found, or no passage has more than half of a question's words."""
+    if query.phrases or not (hits and is_question(query.text)):
+        return not (hits or query.phrases)
+    marked = ({(hit.passage or "")[one.start : one.end].casefold() for one in hit.marks} for hit in hits)
+    return 2 * max(map(len, marked)) <= len({term.word for term in query.terms})
 
 
 def typed_filters(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:

@@ -119,6 +119,8 @@ class PeerAnswers:
             verdict = _verdict(db, one, state)
             if verdict is False:
                 continue
+            if state.question is not None:
+                text = state.question.text_score(db, one, text)
             claim = is_claim(db, one, view.distances)
             vain = is_withheld(db, one, withheld)
             found[cid] = _Match(one, text, claim, vain, bool(verdict), ratings.of(record))

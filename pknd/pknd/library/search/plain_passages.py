@@ -32,9 +32,9 @@ def plain_passage(
         # Its code has lost the backticks that would protect it.
         return best_passage(shown_excerpt(text, MARKDOWN), lang, query, weights)
     found = best_passage(text, lang, query, weights, matching)
-    form = None if item.payload is None else _FORMS.get(item.payload.type.partition(";")[0].strip())
-    if found is None or form is None:
-        return found
+    if found is None:
+        return None
+    form = plain_form(item)
     raw = text[found.start : found.start + len(found.text)]
     if form(raw) == raw:
         return found
@@ -44,6 +44,20 @@ def plain_passage(
     known = () if matching is None else set(around.split()[1:-1]).difference(matching)
     matching = tokens_with(set(plain.split()).difference(known), lang, query.stems)
     return best_passage(plain, lang, query, weights, matching) or found
+
+
+def passage_at(text: str, start: int, item: Item, query: Query) -> Passage | None:
+    """Make the passage that begins at a given place, with any words of the query marked."""
+    plain = " ".join(plain_form(item)(text[start : start + PASSAGE_CHARS + _AFTER_CHARS]).split())
+    if len(plain) > PASSAGE_CHARS:
+        plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
+    marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))
+    return Passage(plain, start, () if marked is None else marked.marks) if plain else None
+
+
+def plain_form(item: Item) -> Callable[[str], str]:
+    """Return the function that removes the marks of an item's format."""
+    return str if item.payload is None else _FORMS.get(item.payload.type.partition(";")[0].strip(), str)
 
 
 def _of_html(text: str) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import nsmallest
 from itertools import starmap
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pkn_protocol.control.query import (
     MOST_VARIANTS,
@@ -35,6 +35,9 @@ from pknd.library.search.texts import TextOf
 from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
+
+if TYPE_CHECKING:
+    from pknd.library.search.meaning.ranking import Question
 
 Sources = Mapping[Cid, Collection[DeviceId]]
 """Who answered with what."""
@@ -63,6 +66,9 @@ class Findings:
     text_of: TextOf = lambda _db, _held: None
     confirmed: set[Cid] = field(default_factory=set)
     """Those of which all phrases were seen, here or by somebody who holds them."""
+    question: Question | None = None
+    """The meaning of the query, where a model works."""
+    meaning_problem: str = ""
     _groups: tuple[PeopleView, list[VariantGroup]] | None = None
     """As they were found last, until something else is."""
 
@@ -73,6 +79,9 @@ class Findings:
         if confirmed:
             self.confirmed.add(held.record.id)
         self.ranks[held.record.id] = ranked
+        # A peer chooses its passage by words alone.
+        if self.question is not None and self.question.has_passages(held.rowid):
+            return
         if passage is not None and self.passages.get(held.record.id) is None:
             self.passages[held.record.id] = passage
 
@@ -151,6 +160,7 @@ class Presenter:
         findings, cid = self.findings, group.shown.record.id
         rank, passage, held = findings.ranks[cid], self._passage(db, cid), findings.held[cid]
         comments = findings.comments.get(held.record.item_id, ())
+        question = findings.question
         return Hit(
             **self._summary(db, cid),
             folder=folder_of(db, held.record.item_id),
@@ -160,6 +170,8 @@ class Presenter:
             marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in findings.confirmed,
+            by_meaning=question is not None and question.is_sole_reason(cid),
+            text_parts=question.explained(cid) if question and self.request.explain else None,
             remarks=shown_comments(db, held, comments, findings.query, findings.statistics, self.view),
             variants=tuple(
                 Variant(
@@ -187,5 +199,8 @@ class Presenter:
                 if parted
                 else (found.query, found.statistics)
             )
-            found.passages[cid] = passage_of(db, held, query, statistics, found.text_of)
+            passage = passage_of(db, held, query, statistics, found.text_of)
+            if found.question is not None:
+                passage = found.question.passage(db, held, query, passage, found.text_of)
+            found.passages[cid] = passage
         return found.passages[cid]

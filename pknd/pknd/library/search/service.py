@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import aclosing
+from dataclasses import replace
 from functools import partial
 from typing import TypeAlias
 
@@ -27,8 +28,9 @@ from pknd.library.items.summaries import Holders
 from pknd.library.search.comments import with_commented
 from pknd.library.search.compounds import scored_as_joined
 from pknd.library.search.full_texts import scored_by_texts
-from pknd.library.search.hints import hint_for, typed_filters
+from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
+from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.peer_answers import PeerAnswers
 from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
 from pknd.library.search.query_filters import wanted_by
@@ -73,7 +75,9 @@ class Queries:
         sync: Sync,
         withheld: WithheldTexts,
         holders: Callable[[], Holders],
+        meaning: Meaning,
     ) -> None:
+        self._meaning = meaning
         self._env = env
         self._config = config
         self._people = people
@@ -99,6 +103,10 @@ class Queries:
         began = self._env.monotonic()
         alone = request.scope is Scope.LOCAL or not self._network.links
         state, first = await self._local(request, alone=alone)
+        if state.question is not None or state.meaning_problem:
+            # Loading the model must not use up the time of the peers.
+            spent_ms = round((self._env.monotonic() - began) * 1000)
+            request = replace(request, timeout_ms=request.timeout_ms + spent_ms)
         fan = FanOut(request.limit, {cid: r.score for cid, r in state.ranks.items()})
         candidates = [] if alone or state.sent is None else self._candidates(state, request)
         complete = True
@@ -151,6 +159,7 @@ class Queries:
     async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
         """Search the own disk. A short result is made in the same call, since each change of thread takes
         time. It is the final one if this device is `alone` to answer."""
+        question, problem = (None, "") if request.words_only else await self._meaning.question(request.query)
         view, withheld, holders = self._people.view, self._withheld.records, self._holders()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
@@ -163,6 +172,7 @@ class Queries:
             index = IndexReader(db)
             found = self._begun(db, index, request, view, withheld)
             found.text_of, found.variants = text_of, variants
+            found.question, found.meaning_problem = question, problem
             self._find(db, index, found, view, withheld, limit)
             if len(found.held) > _FEW_MATCHES or not suffices(found, groups := found.groups(view, request)):
                 return found, None
@@ -184,7 +194,7 @@ class Queries:
         withheld: Mapping[int, Cid],
         limit: int,
     ) -> None:
-        """Enter the best matches by the index, by their texts, and by comments on them."""
+        """Enter the best matches by the index, by their texts, by comments on them, and by meaning."""
         query, statistics, text_of = found.query, found.statistics, found.text_of
         weights = self._config.config.rank_weights
         ranked = partial(
@@ -217,6 +227,18 @@ class Queries:
             text_of=text_of,
             rank_weights=weights,
         )
+        if found.question is not None:
+            hits = found.question.blended(
+                db,
+                hits,
+                query,
+                statistics,
+                found.wanted,
+                index=index,
+                ranker=lambda scored: ranked(scored=scored),
+                doubted=view.doubted,
+                limit=limit // 2,
+            )
         for hit in hits:
             found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
 
@@ -366,4 +388,9 @@ class Queries:
             did_you_mean=shown.meant,
             corrected=found.understood.corrected,
             arriving=arriving,
+            meaning_problem=found.meaning_problem,
+            meaning_may_help=final
+            and self._meaning.is_off
+            and found.statistics.documents > 0
+            and is_poor(found.query, shown.hits),
         )

@@ -16,6 +16,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.limits import NAME_BYTES
 from pkn_protocol.records.rosters import is_circle_name, name_in
@@ -102,6 +103,7 @@ class Config:
     web: bool
     feed_hours: float
     feed_days: float
+    meaning: str
     proxy: str
     intranet: tuple[str, ...] | None
     log_level: LogLevel
@@ -160,6 +162,10 @@ def _folder(text: str) -> str:
     if not path.is_absolute() or not text.isprintable():
         raise ValueError
     return str(path)
+
+
+def _model(text: str) -> str:
+    return text.lower() if text.lower() in (OFF, *MODEL_BYTES) else _folder(text)
 
 
 def _proxy(text: str) -> str:
@@ -322,12 +328,20 @@ SETTINGS: dict[str, SettingRule] = {
         "Days after which an entry of a feed is deleted, unless the feed still lists it, or you have tagged, "
         "rated, shared or commented on it.",
     ),
+    "meaning": SettingRule(
+        _model,
+        OFF,
+        "off, english, multilingual, or the full path of a folder with a model",
+        'meaning = "english"',
+        "Model for search by meaning, which runs on this machine. The daemon downloads english (91 MB) or "
+        "multilingual (480 MB) from Hugging Face.",
+    ),
     "proxy": SettingRule(
         _proxy,
         "system",
         "system, off, or the address of an HTTP proxy",
         'proxy = "http://proxy.example:3128"',
-        "Proxy for feeds and bookmarked pages. With system, the daemon uses http_proxy and https_proxy "
+        "Proxy for feeds, bookmarks and models. With system, the daemon uses http_proxy and https_proxy "
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
     ),
     "intranet": SettingRule(

@@ -33,7 +33,8 @@ from pknd.storage.store.engine.soundness import Soundness
 from pknd.storage.store.engine.writer import GroupWriter
 from pknd.storage.store.errors import translated
 from pknd.storage.store.index import index
-from pknd.storage.store.index.unread_feed import UnreadFeed
+from pknd.storage.store.index.embeddings import has_waiting
+from pknd.storage.store.index.unread_feed import UnreadFeed, has_unread
 from pknd.storage.store.news.arrivals import ArrivalFeed
 from pknd.storage.store.pause import Pause
 from pknd.storage.store.records.row_feed import RowFeed
@@ -76,7 +77,8 @@ class Store:
         )
         self.rows = RowFeed(connection)
         self.arrivals = ArrivalFeed(connection)
-        self.unread = UnreadFeed(connection)
+        self.unread = UnreadFeed(connection, has_unread)
+        self.unembedded = UnreadFeed(connection, has_waiting)
         self.pause = Pause(self.write)
         self._daily: Future[Path] | None = None
         self._checked_bytes = checked_bytes
@@ -218,6 +220,7 @@ class Store:
         self.rows.after_commit()
         self.arrivals.after_commit()
         self.unread.after_commit()
+        self.unembedded.after_commit()
         return IDLE_SECONDS
 
     def _when_idle(self) -> float | None:

@@ -141,6 +141,8 @@ class FeedWriter:
             limit=MOST_HITS,
             scope=Scope.LOCAL,
             each=True,
+            # The user must be able to foresee what a feed gives out.
+            words_only=True,
         )
         found: list[ItemSummary] = []
         async for update in self._queries.query(request):

@@ -22,6 +22,7 @@ from pknd.library.items.summaries import Holders
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
 from pknd.library.search.discovering import Discovering
+from pknd.library.search.meaning.service import Meaning
 from pknd.social.people.founding_records import founding_records
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
@@ -54,7 +55,8 @@ class Reader:
         def holders() -> Holders:
             return Holders("", {})
 
-        discovering = Discovering(self.env, config, self, holders)
+        meaning = Meaning(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
+        discovering = Discovering(self.env, config, self, holders, meaning)
         self.gatherer = Gatherer(self.env, config, self, holders, discovering.may_know)
         self.news = NewsFeed(self.env, config, self, self.gatherer, holders)
         self._running = None

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TypeAlias
@@ -130,6 +130,12 @@ class Matches:
             if given < wanted:
                 return
             wanted *= _GROWTH
+
+    def scores_of(self, docs: Collection[int]) -> dict[int, float]:
+        """Score given documents, with 0 for those without a term. Excluded ones are left out."""
+        self._add_all()
+        found = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
+        return {doc: score for doc, score in found.items() if score >= 0}
 
     def _planned(self, statistics: Statistics) -> list[_Planned]:
         """Order the terms by their largest gain. A repeated term counts twice."""

@@ -11,7 +11,10 @@ from pknd.base.threads import from_any_thread
 class UnreadFeed:
     """Notifier of commits that leave unread texts. `after_commit` runs in the writer's thread."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
+    def __init__(
+        self, connection: sqlite3.Connection, has_work: Callable[[sqlite3.Connection], bool]
+    ) -> None:
+        self._has_work = has_work
         self._connection = connection
         self._tell: Callable[[], None] | None = None
 
@@ -20,7 +23,7 @@ class UnreadFeed:
         self._tell = from_any_thread(listener)
 
     def after_commit(self) -> None:
-        if self._tell is not None and has_unread(self._connection):
+        if self._tell is not None and self._has_work(self._connection):
             self._tell()
 
 

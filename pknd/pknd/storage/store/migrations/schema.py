@@ -34,9 +34,10 @@ from pknd.storage.store.migrations.m29_item_names import item_names
 from pknd.storage.store.migrations.m30_words import words
 from pknd.storage.store.migrations.m31_moves import moves
 from pknd.storage.store.migrations.m32_seen_news import seen_news
+from pknd.storage.store.migrations.m33_embeddings import embeddings
 from pknd.storage.store.rows import parts, select_in
 
-SCHEMA_VERSION = 30
+SCHEMA_VERSION = 31
 """Raised with each migration, so that an older pkn refuses a newer home."""
 APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
@@ -326,3 +327,4 @@ MIGRATIONS(name="0029_item_names")(item_names)
 MIGRATIONS(name="0030_words")(words)
 MIGRATIONS(name="0031_moves")(moves)
 MIGRATIONS(name="0032_seen_news")(seen_news)
+MIGRATIONS(name="0033_embeddings")(embeddings)

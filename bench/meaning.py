@@ -1,0 +1,141 @@
+"""Quality of search by meaning, beside words alone, for the items of a circle and another member.
+
+`PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about; by default it is `guidebook`
+among the collections.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import time
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from statistics import mean
+from string import ascii_lowercase
+
+import psutil
+
+from bench.circle_of_two import Member, member_of, member_with
+from bench.documents import ABSENT, COLLECTIONS, Collection, collection, folder_of, is_there
+from bench.known_titles import mean_reciprocal_ranks
+from bench.relevance import central_ndcg, ndcg
+from bench.report import Figure
+from bench.typing_errors import rarest_words
+from pkn_protocol.control.status import STATUS
+from tests.support.harness import Node
+
+LANGUAGES = ("de", "es", "ru", "zh")
+_EVERY = 4
+"""Of XQuAD's 1,190 questions."""
+_MOST_POLLS = 7200
+
+
+def run() -> list[Figure]:
+    figures: list[Figure] = []
+    for held in map(collection, filter(is_there, COLLECTIONS)):
+        with member_with(held) as member:
+            figures += [*embedded(member.node, held.name), *_judged(held, member)]
+    handbook = Path(os.environ.get("PKN_BENCH_HANDBOOK") or folder_of("guidebook"))
+    if handbook.is_dir():
+        with member_of(handbook.resolve()) as member:
+            figures += [*embedded(member.node, "handbook"), *_handbook(member)]
+    if foreign := [collection(name) for lang in LANGUAGES if is_there(name := f"xquad-{lang}-en")]:
+        with member_with(foreign[0]) as member:
+            figures += embedded(member.node, "xquad", "multilingual")
+            figures += [*(_foreign(held, member) for held in foreign), _nonsense("xquad", member)]
+    return figures or [Figure(ABSENT, 0.0, "collections")]
+
+
+def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
+    """Choose a model, wait for all vectors, and tell what the worker took."""
+    node.pkn("config", "set", "meaning", model)
+    memory = 0
+    for _ in range(_MOST_POLLS):
+        state = node.control.call(STATUS).meaning
+        if state is None or state.problem:
+            break
+        if state.ready:
+            worker = worker_of(node)
+            memory = max(memory, worker.memory_info().rss)
+            if state.done == state.total:
+                return [
+                    Figure(f"{name}, embedding {state.total} items", sum(worker.cpu_times()[:2]), "s of CPU"),
+                    Figure(f"{name}, worker", memory / 2**20, "MiB", 200 if model == "english" else None),
+                ]
+        time.sleep(1)
+    raise RuntimeError(f"the items are not embedded: {state}")
+
+
+def worker_of(node: Node) -> psutil.Process:
+    children = psutil.Process(node.control.call(STATUS).pid).children()
+    return next(one for one in children if "pknd.formats.embedding.process" in one.cmdline())
+
+
+def _quality(held: Collection, member: Member, asked: Mapping[str, str]) -> list[float]:
+    """Return the mean nDCG@10 with meaning, and by words alone."""
+    return [
+        mean(
+            ndcg(member.found(text, words_only=only), held.grades.get(key, {})) for key, text in asked.items()
+        )
+        for only in (False, True)
+    ]
+
+
+def _figure(name: str, unit: str, both: float, words: float, least: float | None = None) -> Figure:
+    """Without another limit, meaning must be no worse than words alone."""
+    return Figure(name, both, unit, least or words, at_least=True, details={"by_words": words})
+
+
+def _judged(held: Collection, member: Member) -> list[Figure]:
+    central = central_ndcg(held)
+    both, words = _quality(held, member, held.queries)
+    keywords = {key: " ".join(its) for key, its in rarest_words(held).items()}
+    titles, plain = (
+        mean_reciprocal_ranks(held, partial(member.found, words_only=one)) for one in (False, True)
+    )
+    return [
+        _figure(
+            f"{held.name}, questions as pasted", "× central nDCG@10", both / central, words / central, 1.1
+        ),
+        _figure(f"{held.name}, their three rarest words", "nDCG@10", *_quality(held, member, keywords)),
+        *(
+            _figure(f"{held.name}, titles known by {n} of their words", "MRR", titles[n], plain[n])
+            for n in titles
+        ),
+        _nonsense(held.name, member),
+    ]
+
+
+def _nonsense(name: str, member: Member) -> Figure:
+    chance = random.Random(1)
+    asked = [
+        " ".join("".join(chance.choices(ascii_lowercase, k=chance.randint(6, 12))) for _ in range(1 + n % 4))
+        for n in range(100)
+    ]
+    finding = [text for text in asked if member.found(text)]
+    return Figure(
+        f"{name}, random letters that find something", len(finding), "%", 0, details={"are": finding}
+    )
+
+
+def _foreign(held: Collection, member: Member) -> Figure:
+    both, words = _quality(held, member, dict(list(held.queries.items())[::_EVERY]))
+    return _figure(held.name, "nDCG@10", both, words, 0.72)
+
+
+def _handbook(member: Member) -> list[Figure]:
+    lines = Path(__file__).with_name("handbook_questions.tsv").read_text(encoding="utf-8").splitlines()
+    rows = [line.split("\t") for line in lines if not line.startswith("#")]
+    results = [
+        [(member.found(text, words_only=only), set(pages)) for text, *pages in rows] for only in (False, True)
+    ]
+    return [
+        _figure(
+            f"handbook, answered within the first {first}",
+            f"of {len(rows)}",
+            *(sum(not pages.isdisjoint(found[:first]) for found, pages in one) for one in results),
+        )
+        for first in (1, 3, 10)
+    ]

@@ -1,0 +1,53 @@
+"""Search by meaning on a terminal: its offer, its download and its state."""
+
+from __future__ import annotations
+
+import time
+
+from pkn_cli.context import App
+from pkn_cli.output.amounts import count, size
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.progress import StatusLine
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF, MeaningState
+from pkn_protocol.control.status import STATUS
+
+_POLL_SECONDS = 0.2
+
+
+def offer(app: App) -> str:
+    return (
+        f"to find texts that use other words: {app.typed('config set meaning english')} "
+        f"(downloads {size(MODEL_BYTES['english'])}; multilingual: {size(MODEL_BYTES['multilingual'])})"
+    )
+
+
+def state_line(state: MeaningState | None) -> str:
+    if state is None or state.model == OFF:
+        return ""
+    return f"{harmless(state.model)}, {_doing(state)}"
+
+
+def _doing(state: MeaningState) -> str:
+    if state.ready:
+        return f"{state.done:,} of {count(state.total, 'item')} read"
+    if state.downloaded:
+        return f"downloading, {size(state.downloaded)} of {size(MODEL_BYTES.get(state.model, 0))}"
+    return "not working" if state.problem else "loading the model"
+
+
+def wait_for_model(app: App) -> None:
+    """Show the download, until the model works or has failed. The daemon goes on after an interrupt."""
+    with StatusLine("loading the model") as line:
+        while (state := app.client.call(STATUS).meaning) and state.model != OFF:
+            if state.ready or state.problem:
+                break
+            total = MODEL_BYTES.get(state.model, 0) if state.downloaded else 0
+            line.amount(state.downloaded or 0, total, _doing(state))
+            time.sleep(_POLL_SECONDS)
+        else:
+            return
+    if state.problem:
+        app.note(f"{harmless(state.problem)}; search by words goes on, and the same command tries again")
+    elif state.done < state.total:
+        left = count(state.total - state.done, "item")
+        app.note(f"reading {left} in the background; {app.typed('status')} shows the progress")

@@ -1,0 +1,14 @@
+// Follows the download and the reading, without touching the form below.
+(async () => {
+  let shown = document.getElementById("meaning-state");
+  while (shown?.hasAttribute("data-busy")) {
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+    if (document.hidden) continue;
+    const answer = await fetch("/meaning").catch(() => null);
+    if (!answer?.ok) continue;
+    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    const fresh = page.getElementById("meaning-state");
+    shown.replaceWith(fresh ?? "");
+    shown = fresh;
+  }
+})();

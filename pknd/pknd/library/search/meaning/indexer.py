@@ -1,0 +1,84 @@
+"""Embedding of the documents that wait: the summaries of all, then their passages."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+import numpy as np
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.passages import READ_CHARS
+from pknd.library.search.meaning.model import Model
+from pknd.library.search.meaning.sentences import Sentence, first_passage, sentences_in
+from pknd.library.search.meaning.vectors import packed, sentence_type
+from pknd.library.search.plain_passages import plain_form
+from pknd.library.search.texts import Texts, without_heading
+from pknd.storage.store.index import embeddings
+from pknd.storage.store.index.embeddings import PASSAGES, Waiting
+from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.store import Store
+
+_DOCUMENTS, _CHARS = 36, 50_000
+"""Most work for one transaction, a few seconds."""
+_SUMMARIES, _PASSAGES = 9, 3
+"""In one request. Fewer are slower, and more keep a question waiting."""
+
+
+@dataclass(slots=True)
+class _Document:
+    """`left` is still to be embedded. `vectors` and `sentences` are done, in their stored form."""
+
+    waiting: Waiting
+    title: str
+    excerpt: str
+    left: Sequence[Sentence] = ()
+    vectors: list[bytes] = field(default_factory=list)
+    sentences: bytes = b""
+
+
+async def embed_some(store: Store, model: Model) -> None:
+    """Embed and store the head of the queue."""
+    documents = await asyncio.to_thread(store.read_now, lambda db: _next(db, store, model.index.width))
+    while part := [one for one in documents if not one.vectors][:_SUMMARIES]:
+        found = await model.embed([[one.title, one.excerpt] for one in part])
+        for one, its in zip(part, found, strict=True):
+            one.vectors.append(packed(its.vector))
+    while part := [one for one in documents if one.left][:_PASSAGES]:
+        await _embed_passages(model, part)
+    made = [(one.waiting, b"".join(one.vectors), one.sentences) for one in documents]
+    await store.write(lambda db: embeddings.put(db, made))
+
+
+def _next(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
+    queue = embeddings.waiting(db, _DOCUMENTS)
+    found, size = [], 0
+    for one in queue:
+        if one.stage != queue[0].stage or size >= _CHARS:
+            break
+        held = get_row(db, one.doc)
+        if held is None or not isinstance(item := held.record.body, Item):
+            found.append(_Document(one, "", ""))
+        elif one.stage == PASSAGES:
+            text = without_heading(Texts(store.files).of(db, held) or "", item.title)[:READ_CHARS]
+            size += len(text)
+            is_covered = text.split() == item.excerpt.split()
+            sentences = [] if is_covered else list(sentences_in(text, plain_form(item)))
+            summary = [blob[:width] for blob in embeddings.vectors_of(db, [one.doc]).values()]
+            found.append(_Document(one, item.title, item.excerpt, sentences, summary))
+        else:
+            found.append(_Document(one, item.title, item.excerpt))
+    return found
+
+
+async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
+    """Embed the next passage of each document. Only the model knows how many sentences fit."""
+    texts = [[one.title, *(its.text for its in first_passage(one.left))] for one in documents]
+    for one, found in zip(documents, await model.embed(texts), strict=True):
+        signs = np.packbits(found.sentences > found.sentences.mean(axis=0), axis=1)
+        rows = [(its.start, len(one.vectors), bits) for its, bits in zip(one.left, signs, strict=False)]
+        one.sentences += np.array(rows, sentence_type(model.index.width)).tobytes()
+        one.vectors.append(packed(found.vector))
+        one.left = one.left[len(rows) :]

@@ -1,0 +1,71 @@
+"""A model at work: its process, its calibration and its vectors."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import sqlite3
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+
+from pkn_protocol.search.meaning import least_cosine
+from pknd.formats.embedding.embedder import Embedded, Embedder
+from pknd.library.search.meaning.ranking import Calibration, Question
+from pknd.library.search.meaning.vectors import VectorIndex, unit
+
+_DECOYS = 32
+_UNRELATED = (
+    "The soup needs more salt and a little pepper.",
+    "Parliament passed the budget after a long debate.",
+    "A compiler turns source code into machine instructions.",
+    "Wolves hunt in packs during the winter.",
+)
+_MULTILINGUAL_VOCABULARY = 100_000
+"""Models of one language have some 30,000 tokens."""
+
+
+class Model:
+    """Call `calibrate` first. Methods that embed raise `ModelError`."""
+
+    def __init__(self, folder: Path, fingerprint: str) -> None:
+        self._embedder = Embedder(folder, fingerprint)
+        self._fingerprint = fingerprint
+        # The lock is fair, so a question waits for one request of the indexer at most.
+        self._turn = asyncio.Lock()
+        self.worker = self._embedder.worker
+        self.index: VectorIndex
+        self._calibration: Calibration
+
+    async def calibrate(self) -> None:
+        """Learn what the model makes of nonsense and of unrelated texts."""
+        found = await self.embed([["", text] for text in (*map(_nonsense, range(_DECOYS)), *_UNRELATED)])
+        decoys, unrelated = np.split(np.array([one.vector for one in found]), [_DECOYS])
+        self.index = VectorIndex(self._fingerprint, decoys.shape[1])
+        self._calibration = Calibration(
+            unit(decoys.mean(axis=0)),
+            least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
+            self._embedder.vocabulary > _MULTILINGUAL_VOCABULARY,
+        )
+
+    async def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+        async with self._turn:
+            return await asyncio.to_thread(self._embedder.embed, texts)
+
+    async def question(self, text: str) -> Question:
+        [found] = await self.embed([["", text]])
+        return Question(text, found.vector, self.index, self._calibration)
+
+    def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
+        """Make a question of a document's vectors, which needs no process."""
+        vectors = self.index.of(db, [doc]).get(doc)
+        if vectors is None:
+            return None
+        return Question(None, unit(vectors.mean(axis=0)), self.index, self._calibration)
+
+
+def _nonsense(number: int) -> str:
+    """Make one to three words of arbitrary letters, the same in each run."""
+    letters = "".join(chr(ord("a") + byte % 26) for byte in hashlib.sha256(bytes([number])).digest())
+    return " ".join(letters[10 * word :][: 5 + number % 5] for word in range(1 + number % 3))

@@ -1,0 +1,160 @@
+"""One question's use of the vectors: more hits, their scores, and the sentences that answer."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.meaning import KEYWORD_WEIGHT, QUESTION_WEIGHT, Blend, is_question
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.values import value_class
+from pknd.library.search.local import LocalHit, admitted
+from pknd.library.search.meaning.vectors import Floats, VectorIndex, sentence_type
+from pknd.library.search.plain_passages import passage_at
+from pknd.library.search.texts import TextOf, without_heading
+from pknd.storage.store.index import embeddings
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.records.lookup import Filter, Held
+
+Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
+"""Function that makes hits of (document, score of its words), with phrases and trust applied."""
+_MOST_OF_QUERY = 2 / 3
+"""A passage with this share of a question's words is taken to answer it."""
+
+
+@value_class
+class Calibration:
+    """`decoy` is a model's vector of nonsense, and `floor` the least cosine of a hit without words."""
+
+    decoy: Floats
+    floor: float
+    multilingual: bool
+
+
+class Question:
+    """The vector of a query's `text`, or without one of an item.
+
+    `parts` has what words and meaning gave each hit.
+    """
+
+    def __init__(self, text: str | None, vector: Floats, index: VectorIndex, model: Calibration) -> None:
+        self._vector = vector
+        self._index = index
+        self._is_long = text is None or is_question(text)
+        self._may_be_foreign = model.multilingual and text is not None and self._is_long
+        self._floor = max(model.floor, float(vector @ model.decoy))
+        self._blend: Blend | None = None
+        self._cosines: dict[int, float] = {}
+        self._with_passages: set[int] = set()
+        self.parts: dict[Cid, tuple[float, float]] = {}
+
+    def blended(
+        self,
+        db: sqlite3.Connection,
+        hits: Sequence[LocalHit],
+        query: Query,
+        statistics: Statistics,
+        wanted: Filter,
+        *,
+        index: IndexReader,
+        ranker: Ranker,
+        doubted: Collection[AuthorId],
+        limit: int,
+    ) -> list[LocalHit]:
+        """Add up to `limit` of the nearest items to the hits by words, and rank all by both.
+
+        None is added of a `doubted` author, whose excerpts may lie as the sketches did.
+        """
+        self._cosines, self.parts, self._blend = {}, {}, None
+        known = {hit.held.rowid for hit in hits}
+        near = self._nearest(db, Matches(db, query, statistics, index), wanted, limit)
+        added = ranker(sorted((one for one in near if one[0] not in known), key=lambda one: -one[1]))
+        hits = [*hits, *(hit for hit in added if hit.confirmed and hit.held.record.author not in doubted)]
+        self._measure(db, known)
+        cosines = [self._cosines[hit.held.rowid] for hit in hits if hit.held.rowid in self._cosines]
+        if not cosines:
+            return hits
+        found = sum(map(bool, statistics.frequencies))
+        self._blend = Blend(
+            QUESTION_WEIGHT if self._is_long else KEYWORD_WEIGHT,
+            # Not the greatest text score, which a stranger's list of words could set.
+            max(hits, key=lambda hit: hit.rank.score).rank.text or 1.0,
+            # In a home about one subject, an item below the mean may still answer.
+            min(float(self._vector @ self._index.mean()), self._floor),
+            max(cosines),
+            max(1, found) / len(query.terms) if self._may_be_foreign else 1.0,
+        )
+        ranked = [replace(hit, rank=self._ranked(db, hit.held, hit.rank)) for hit in hits]
+        return sorted(ranked, key=lambda hit: -hit.rank.score)
+
+    def text_score(self, db: sqlite3.Connection, held: Held, words: float) -> float:
+        """Blend the score of an item's words, on the scale that `blended` has found."""
+        if self._blend is None:
+            return words
+        self._measure(db, [held.rowid])
+        self.parts[held.record.id] = parts = self._blend.parts(words, self._cosines.get(held.rowid))
+        return sum(parts)
+
+    def has_passages(self, doc: int) -> bool:
+        return doc in self._with_passages
+
+    def is_sole_reason(self, cid: Cid) -> bool:
+        return cid in self.parts and not self.parts[cid][0]
+
+    def explained(self, cid: Cid) -> Mapping[str, float] | None:
+        return dict(zip(("words", "meaning"), self.parts[cid], strict=True)) if cid in self.parts else None
+
+    def passage(
+        self, db: sqlite3.Connection, held: Held, query: Query, by_words: Passage | None, text_of: TextOf
+    ) -> Passage | None:
+        """Return the passage from the nearest sentence on, unless the one by words is plainly right."""
+        if by_words is not None:
+            marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
+            if query.phrases or not self._is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
+                return by_words
+        item, start = held.record.body, self._best_sentence(db, held.rowid)
+        if start is None or not isinstance(item, Item) or (text := text_of(db, held)) is None:
+            return by_words
+        return passage_at(without_heading(text, item.title), start, item, query) or by_words
+
+    def _best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
+        vectors, width = self._index.of(db, [doc]).get(doc), self._index.width
+        if vectors is None or len(vectors) < 2:
+            return None
+        rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_type(width))
+        rows = rows[rows["vector"] == 1 + np.argmax(vectors[1:] @ self._vector)]
+        return int(rows["start"][np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)])
+
+    def _ranked(self, db: sqlite3.Connection, held: Held, rank: Rank) -> Rank:
+        return rank.with_text(self.text_score(db, held, rank.text))
+
+    def _nearest(
+        self, db: sqlite3.Connection, matches: Matches, wanted: Filter, limit: int
+    ) -> list[tuple[int, float]]:
+        """Return the nearest documents that may be hits, with the scores of their words."""
+        found: dict[int, float] = {}
+        for docs in self._index.nearest(db, self._vector):
+            words = matches.scores_of(admitted(db, docs, wanted))
+            self._measure(db, words)
+            found |= {doc: score for doc, score in words.items() if doc in self._cosines}
+            if len(found) >= limit:
+                break
+        nearest = sorted(found.items(), key=lambda one: -self._cosines[one[0]])[:limit]
+        return [(doc, score) for doc, score in nearest if score or self._cosines[doc] >= self._floor]
+
+    def _measure(self, db: sqlite3.Connection, docs: Collection[int]) -> None:
+        """Note the best cosine of each document that has vectors."""
+        if new := [doc for doc in docs if doc not in self._cosines]:
+            for doc, vectors in self._index.of(db, new).items():
+                self._cosines[doc] = max((vectors @ self._vector).tolist())
+                if len(vectors) > 1:
+                    self._with_passages.add(doc)

@@ -1,0 +1,121 @@
+"""The life of one value of the setting `meaning`: download, check, embedding, and new tries."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.base.wakeup import Wakeup
+from pknd.formats.embedding.embedder import Download
+from pknd.formats.embedding.models import PUBLISHED, ModelError, fingerprint
+from pknd.library.search.meaning.indexer import embed_some
+from pknd.library.search.meaning.model import Model
+from pknd.library.search.meaning.ranking import Question
+from pknd.storage.store.index import embeddings
+from pknd.storage.store.store import Store
+
+_QUESTION_SECONDS = 10.0
+"""Enough to load a large model from a slow disk."""
+_FIRST_PAUSE_SECONDS, _LAST_PAUSE_SECONDS = 10.0, 24 * 3600.0
+"""Pauses after failures grow fourfold, since each try may download the whole model."""
+_ROOM_SECONDS = 60.0
+NO_ROOM = "max_disk or the disk is full, so new items are found by their words only"
+
+
+class Session:
+    """`model` is set while queries can use it. `problem` says why they cannot, or why embedding waits."""
+
+    def __init__(
+        self, setting: str, store: Store, proxy: Callable[[], str], has_room: Callable[[], Awaitable[bool]]
+    ) -> None:
+        self.setting = setting
+        self._store = store
+        self._proxy = proxy
+        self._has_room = has_room
+        self._work, self._retry = Wakeup(), Wakeup()
+        self._pause = _FIRST_PAUSE_SECONDS
+        self._failure: ModelError | None = None
+        self._settled = asyncio.Event()
+        self.model: Model | None = None
+        self.download: Download | None = None
+        self.problem: str | None = None
+
+    def try_again(self) -> None:
+        if self.problem is not None:
+            self.problem = None
+            (self._retry if self.model is None else self._work).set()
+
+    async def run(self) -> None:
+        self._store.unembedded.watch(self._work.set)
+        while True:
+            try:
+                await self._use(await self._folder())
+            except ModelError as error:
+                self.problem = str(error)
+                self._settled.set()
+                log.event("meaning.failed", LogLevel.WARNING, error=self.problem)
+            await self._retry.wait(self._pause)
+            self._pause = min(4 * self._pause, _LAST_PAUSE_SECONDS)
+
+    async def question(self, text: str) -> Question | str:
+        """Embed a question, or say why that is not possible."""
+        try:
+            async with asyncio.timeout(_QUESTION_SECONDS):
+                # Just after the daemon's start, a model that was in use is back within moments.
+                if not self._settled.is_set() and await self._store.read(embeddings.model_of):
+                    await self._settled.wait()
+                if self.model is None:
+                    return self.problem or "the model is not ready yet"
+                return await self.model.question(text)
+        except TimeoutError:
+            self._settled.set()
+            return "the model did not answer in time"
+        except ModelError as error:
+            self._failure = error
+            self._work.set()
+            return str(error)
+
+    async def _folder(self) -> Path:
+        if self.setting not in PUBLISHED:
+            return Path(self.setting)
+        self.download = download = Download(self._proxy())
+        try:
+            return await asyncio.to_thread(download.folder_of, self.setting)
+        finally:
+            self.download = None
+            await asyncio.to_thread(download.worker.close)
+
+    async def _use(self, folder: Path) -> None:
+        try:
+            model = Model(folder, await asyncio.to_thread(fingerprint, folder))
+        except OSError as error:
+            raise ModelError(f"the model in {folder} cannot be read: {error.strerror}") from error
+        try:
+            await model.calibrate()
+            # Only a model that works replaces the vectors of another.
+            choose = partial(embeddings.choose_model, fingerprint=model.index.fingerprint)
+            await self._store.write(choose, large=True)
+            self.model, self.problem, self._failure = model, None, None
+            self._settled.set()
+            await self._embed(model)
+        finally:
+            self.model = None
+            await asyncio.to_thread(model.worker.close)
+
+    async def _embed(self, model: Model) -> None:
+        while self._failure is None:
+            await asyncio.to_thread(self._store.read_now, model.index.refresh)
+            if not await self._store.read(embeddings.has_waiting):
+                self.problem, self._pause = None, _FIRST_PAUSE_SECONDS
+                await self._work.wait()
+            elif await self._has_room():
+                self.problem = None
+                await embed_some(self._store, model)
+            else:
+                self.problem = NO_ROOM
+                await self._work.wait(_ROOM_SECONDS, gather=1)
+        raise self._failure

@@ -1,0 +1,115 @@
+"""Stored vectors, and the search for the nearest ones.
+
+The disk has a byte for each dimension, and memory only its sign. Signs choose the candidates, and the bytes
+give their cosines.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import threading
+from collections.abc import Collection, Iterator
+from typing import Any, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pknd.storage.store.index import embeddings
+from pknd.storage.store.index.index import collection
+
+Floats: TypeAlias = NDArray[np.float32]
+_ROUNDS = (256, 2048, 16384)
+"""Vectors that are candidates: more where filters leave too few."""
+_READ_AT_ONCE = 256
+_MOST_STALE = 0.25
+"""Share of replaced and deleted rows at which all signs are read again."""
+
+
+def packed(vector: Floats) -> bytes:
+    return bytes(np.rint(vector * (127 / np.abs(vector).max())).astype(np.int8).tobytes())
+
+
+def unit(vectors: Floats) -> Floats:
+    lengths = np.sqrt(np.einsum("...i,...i", vectors, vectors))
+    scaled: Floats = vectors / np.maximum(lengths, 1e-9)[..., None]
+    return scaled
+
+
+def sentence_type(width: int) -> np.dtype[Any]:
+    """Describe a stored sentence. Its signs tell how it differs from the others of its passage."""
+    return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
+
+
+def _signs(vectors: Floats) -> NDArray[np.uint64]:
+    """Return a column of 64-bit words for each vector."""
+    bits = np.packbits(vectors > 0, axis=1)
+    return np.pad(bits, ((0, 0), (0, -bits.shape[1] % 8))).view(np.uint64).T.copy()
+
+
+class VectorIndex:
+    """The vectors of one model. Any reading thread may call it."""
+
+    def __init__(self, fingerprint: str, width: int) -> None:
+        self.fingerprint = fingerprint
+        self.width = width
+        self._lock = threading.Lock()
+        self._clear()
+
+    def _clear(self) -> None:
+        self._seq = self._rows = 0
+        self._docs = np.zeros(0, np.uint32)
+        self._signs = _signs(np.zeros((0, self.width), np.float32))
+        self._sum = np.zeros(self.width, np.float32)
+
+    def of(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
+        """Return the unit vectors of documents: that of the summary, then those of passages."""
+        stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
+        vectors, found, start = self._unpacked(stored.values()), {}, 0
+        for doc, blob in stored.items():
+            found[doc] = vectors[start : (start := start + len(blob) // self.width)]
+        return found
+
+    def mean(self) -> Floats:
+        with self._lock:
+            return self._sum / np.float32(max(1, len(self._docs)))
+
+    def nearest(self, db: sqlite3.Connection, vector: Floats) -> Iterator[list[int]]:
+        """Yield ever more distant groups of documents. Some may be deleted."""
+        self.refresh(db)
+        with self._lock:
+            docs, signs = self._docs, self._signs
+        distances = np.zeros(len(docs), np.uint16)
+        for row, word in zip(signs, _signs(vector[None]), strict=True):
+            distances += np.bitwise_count(row ^ word)
+        within = np.bincount(distances).cumsum()
+        seen: set[int] = set()
+        for count in _ROUNDS:
+            places = np.flatnonzero(distances <= int(np.searchsorted(within, count)))
+            new = set(docs[places[np.argsort(distances[places], kind="stable")[:count]]].tolist()) - seen
+            seen |= new
+            yield sorted(new)
+
+    def refresh(self, db: sqlite3.Connection) -> None:
+        """Read the signs of new vectors."""
+        if not self._is_current(db):
+            return
+        with self._lock:
+            if self._rows > collection(db, public_only=False).documents * (1 + _MOST_STALE):
+                self._clear()
+            docs, signs = [self._docs], [self._signs]
+            while rows := embeddings.vectors_after(db, self._seq, _READ_AT_ONCE):
+                seqs, numbers, blobs = zip(*rows, strict=True)
+                vectors = self._unpacked(blobs)
+                docs.append(np.array(numbers, np.uint32).repeat([len(one) // self.width for one in blobs]))
+                signs.append(_signs(vectors))
+                self._sum += vectors.sum(axis=0)
+                self._seq, self._rows = seqs[-1], self._rows + len(rows)
+            if len(docs) > 1:
+                self._docs, self._signs = np.concatenate(docs), np.concatenate(signs, axis=1)
+
+    def _is_current(self, db: sqlite3.Connection) -> bool:
+        """A query may outlast a change of the model."""
+        return embeddings.model_of(db) == self.fingerprint
+
+    def _unpacked(self, blobs: Collection[bytes]) -> Floats:
+        return unit(np.frombuffer(b"".join(blobs), np.int8).reshape(-1, self.width).astype(np.float32))

@@ -1,0 +1,47 @@
+"""The text score by words and meaning together (SPEC, Search, Meaning)."""
+
+from __future__ import annotations
+
+from pkn_protocol.text.analysis import is_single_unspaced
+from pkn_protocol.values import value_class
+
+QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
+"""Share of meaning in the score. Keywords are often names, which a model does not know."""
+MOST_KEYWORDS = 3
+LEAST_COSINE = 0.4
+"""For an item without any word of the query."""
+
+
+def is_question(text: str) -> bool:
+    """Tell whether a query is more than keywords. Without spaces, two characters count as a word."""
+    return sum(max(1, sum(map(is_single_unspaced, word)) // 2) for word in text.split()) > MOST_KEYWORDS
+
+
+def least_cosine(unrelated: float) -> float:
+    """Return the floor of a model, from its cosine for unrelated texts. Some models give these 0.7."""
+    return max(LEAST_COSINE, unrelated + (1 - unrelated) / 3)
+
+
+@value_class
+class Blend:
+    """The scales of one query. Scores keep the unit of words, so that answers of peers compare.
+
+    `known` is the share of the query's terms that the index has, for a model of several languages. The few
+    words of a foreign question that match mostly do so by chance.
+    """
+
+    weight: float
+    best_words: float
+    mean_cosine: float
+    best_cosine: float
+    known: float = 1.0
+
+    def parts(self, words: float, cosine: float | None) -> tuple[float, float]:
+        """Return what words and meaning add to the text score. Without a vector, words count for both."""
+        words *= self.known**2
+        if cosine is None:
+            return words, 0.0
+        lead = self.best_cosine - self.mean_cosine
+        # A home of one item has no spread.
+        nearness = min(1.0, max(0.0, cosine - self.mean_cosine) / lead) if lead > 0 else 1.0
+        return (1 - self.weight) * words, self.weight * self.best_words * nearness
