@@ -57,6 +57,10 @@ def _lacks(what: str) -> str | None:
         return (
             None if shutil.which("miniupnpd") and shutil.which("nft") else "miniupnpd or nft is not installed"
         )
+    if what == "model":
+        from tests.support.models import why_no_model
+
+        return why_no_model()
     if what == "root":
         return None if system.user_id() == 0 else "it needs root"
     if what == "namespaces":

@@ -9,6 +9,7 @@ from importlib.metadata import version
 from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.records.ids import did_key
 from pknd.faces.review import old_trust
+from pknd.library.search.meaning.service import Meaning
 from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.service import PeerDirectory, fetching_of
@@ -42,6 +43,7 @@ class StatusReport:
         directory: PeerDirectory,
         clocks: Clocks,
         backups: NightlyBackups,
+        meaning: Meaning,
     ) -> None:
         self._env = env
         self._config = config
@@ -53,6 +55,7 @@ class StatusReport:
         self._directory = directory
         self._clocks = clocks
         self._backups = backups
+        self._meaning = meaning
         self._since = env.monotonic()
         self._checks: list[tuple[Check, bool]] = [(backups.alerts, False)]
 
@@ -105,4 +108,5 @@ class StatusReport:
             removed=(me, self._env.keys.device) in self._people.view.removed,
             alerts=await self.alerts(),
             old_trust=self.old_trust(),
+            meaning=await self._meaning.state(),
         )

@@ -41,10 +41,12 @@ class FacesWing:
             network.directory,
             network.clocks,
             storage.backups,
+            library.meaning,
         )
         report.add_check(library.pages.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
+        report.add_check(library.meaning.alerts)
         report.add_check(self.review.alerts)
         report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
