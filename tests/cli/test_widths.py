@@ -14,6 +14,7 @@ from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.people import Announcement, Peers, Trust
 from pkn_protocol.control.query import QueryResult
+from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.control.work import FailedFile, ImportSummary
 from tests.cli.conftest import Terminal
 from tests.cli.daemon import FakeDaemon
@@ -31,7 +32,8 @@ def _lines(shown: str) -> list[str]:
 
 def _fits(shown: str, width: int) -> None:
     for line in _lines(shown):
-        assert wcswidth(line) <= width, line
+        # A broken address could not be clicked.
+        assert wcswidth(line) <= width or ITEM_LINK.fullmatch(line), line
 
 
 @pytest.mark.parametrize("width", _WIDTHS)
