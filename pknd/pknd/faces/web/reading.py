@@ -52,14 +52,11 @@ async def _item(request: web.Request) -> web.StreamResponse:
     try:
         detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
     except DomainError as error:
-        if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED) or not named_item(f"pkn:{ref}"):
+        # A hint leads to the item that took its place.
+        is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
+        if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
             raise
-        return face.page(
-            request,
-            "absent.html",
-            status=http_status(error.code),
-            is_deleted=error.code is ErrorCode.RETRACTED,
-        )
+        return face.page(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
     near, history = await asyncio.gather(face.speakers(), face.services.items.history(ref))
     by = near.by_id(
         detail.author,
