@@ -51,6 +51,20 @@ async def reaches(daemon: Daemon, written: Published) -> None:
     await until_so("the version", is_here, True)
 
 
+async def reads(daemon: Daemon, item: str, text: str) -> None:
+    async def read() -> str | None:
+        return (await seen(daemon, item)).text
+
+    await until_so("the text", read, text)
+
+
+async def has_states(daemon: Daemon, item: str, *states: str) -> None:
+    async def read() -> tuple[str, ...]:
+        return tuple(one.suggestion.state for one in (await seen(daemon, item)).comments if one.suggestion)
+
+    await until_so("the suggestions", read, states)
+
+
 async def refused(act: Awaitable[object], code: str) -> str:
     with pytest.raises(DomainError) as raised:
         await act

@@ -60,6 +60,7 @@ from tests.vectors import (
     recovery,
     relayed,
     removal,
+    suggestions,
 )
 
 FOLDER = Path(__file__).resolve().parent
@@ -421,6 +422,7 @@ def files() -> dict[str, Any]:
         "removal.json": removal.files(),
         "admins.json": admins.files(),
         "keeping.json": keeping.files(),
+        "suggestions.json": suggestions.files(),
         "relayed.json": relayed.files(),
         "reconciliation.json": reconciliation.files(),
         "channel.json": channel.files(),

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import zlib
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -46,10 +48,10 @@ def test_a_change_that_unpacks_to_too_much_is_none() -> None:
     assert pack_patch(Patch("a" * UNPACKED_BYTES)) is None
 
 
-def test_a_moved_hunk_needs_one_place() -> None:
-    diff = diff_of("a\nb\n", "a\nB\n")
-    assert patched("x\na\nb\n", diff) == "x\na\nB\n"
-    assert patched("x\na\nb\na\nb\n", diff) is None
+def test_vectors_give_their_results() -> None:
+    for case in json.loads((Path(__file__).parents[2] / "vectors" / "suggestions.json").read_bytes()):
+        patch = read(bytes.fromhex(case["patch"]))
+        assert (patch and patched(case["text"], patch.diff)) == case["result"], case["name"]
 
 
 @pytest.mark.parametrize(

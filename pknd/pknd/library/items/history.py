@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import replace
 
 from pkn_protocol.control.items import History, Version
-from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
+from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.library.authoring.references import version_numbers
@@ -21,11 +20,6 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
     numbers = version_numbers(found, item)
     found.sort(key=lambda one: numbers[one.record.id], reverse=True)
     shapes = (version_of(one, numbers[one.record.id], view) for one in found)
-    if sum(one.head for one in found) > 1:
-        # The id of a current version means the joined text.
-        shapes = (
-            replace(one, ref=f"{one.id}{VERSION_MARK}{one.number}") if one.head else one for one in shapes
-        )
     return History(cid_text(item), tuple(shapes))
 
 

@@ -9,26 +9,12 @@ from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import Merged, MergeRequest
 from pknd.daemon import Daemon
-from tests.support.authoring import TEXT, friends, reaches, refused, seen
-from tests.support.inside import Inside, until_so
+from tests.support.authoring import TEXT, friends, has_states, reaches, reads, refused, seen
+from tests.support.inside import Inside
 from tests.support.machines import another_machine, befriend, join, meet, until_same_state
 
 HOT, WEEKLY = TEXT.replace("230", "240"), TEXT.replace("daily", "weekly")
 BOTH = HOT.replace("daily", "weekly")
-
-
-async def reads(daemon: Daemon, item: str, text: str) -> None:
-    async def read() -> str | None:
-        return (await seen(daemon, item)).text
-
-    await until_so("the text", read, text)
-
-
-async def has_states(daemon: Daemon, item: str, *states: str) -> None:
-    async def read() -> tuple[str, ...]:
-        return tuple(one.suggestion.state for one in (await seen(daemon, item)).comments if one.suggestion)
-
-    await until_so("the suggestions", read, states)
 
 
 async def accept(daemon: Daemon, sent: Published) -> Merged:

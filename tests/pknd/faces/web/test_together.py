@@ -1,0 +1,76 @@
+"""Two members of a circle who write together in their browsers."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.summaries import ListFilter
+from pknd.daemon import Daemon
+from tests.support.authoring import TEXT, friends, has_states, reads, seen
+from tests.support.folders import write
+from tests.support.inside import until_so
+from tests.support.page import browser_of
+
+
+async def arrived(daemon: Daemon, title: str) -> str:
+    async def ids() -> list[str]:
+        return [
+            one.item for one in (await daemon.library.items.listed(ListFilter())).items if one.title == title
+        ]
+
+    async def count() -> int:
+        return len(await ids())
+
+    await until_so(title, count, 1)
+    return (await ids())[0]
+
+
+async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await anns.send("/write", title="List", text="- tea", to="team")
+        await anns.send("/write", title="Rye", text=TEXT, to="team", kind="note")
+        page, note = await arrived(ben, "List"), await arrived(ben, "Rye")
+        assert (await bens.get(f"/items/{page}/edit"))[0] == 200
+        await bens.send(f"/items/{page}/edit", title="List", text="- tea\n- milk", base=page)
+        await reads(ann, page, "- tea\n- milk")
+        await anns.send(f"/items/{page}/edit", title="List", text="- tea\n- jam", base=page)
+        await reads(ben, page, "- tea\n- milk\n- jam")
+        _, old = await bens.get(f"/items/{page}@2/edit")
+        assert "- milk</textarea>" in old and f'name="base" value="{(await seen(ben, page)).id}"' in old
+
+        status, refusal = await bens.get(f"/items/{note}/edit")
+        assert status == 403 and f"/items/{note}/suggest" in refusal
+        changed = TEXT.replace("230", "<b>240")
+        _, sent = await bens.send(f"/items/{note}/suggest", title="Rye", text=changed, base=note)
+        assert "waits for the author" in sent and ">Accept<" not in sent
+        await has_states(ann, note, "open")
+        _, shown = await anns.get(f"/items/{note}")
+        assert "<del>230</del><ins>&lt;b&gt;240</ins>" in shown and ">Accept<" in shown
+        await anns.send(f"/items/{note}/merge", suggestion=(await seen(ann, note)).comments[0].id)
+        await reads(ben, note, changed)
+
+
+async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> None:
+    folder = write(tmp_path / "book", {"rye.md": TEXT})
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        async for _ in ann.transfer.folders.follow(FollowRequest(str(folder), "team", rest_s=0.05)):
+            pass
+        await anns.send("/folders", do="follow", path=str(folder), to="team", kind="page")
+        write(folder, {"new.md": "# New"})
+        assert (await seen(ben, await arrived(ben, "New"))).kind == "page"
+        page, text = await arrived(ben, "Rye"), TEXT
+        for turn in (1, 2):
+            text = text.replace("Bake", "Bake well")
+            await bens.send(f"/items/{page}/edit", title="Rye", text=text)
+            await reads(ann, page, text)
+            write(folder, {"rye.md": TEXT.replace("daily", "daily" + "!" * turn)})
+            text = text.replace("daily", "daily!")
+            await reads(ben, page, text)
+        write(folder, {"rye.md": TEXT.replace("Bake", "Fry")})
+        await reads(ben, page, TEXT.replace("Bake", "Fry"))
+        _, choice = await bens.send(f"/items/{page}/merge")
+        assert "Fry at 230" in choice and "Bake well well at 230" in choice
