@@ -41,6 +41,8 @@ class FollowRequest:
     """The folder of the tree that the files lie below."""
     folder_names: bool | None = None
     """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
+    pages: bool | None = None
+    """Its notes become pages. False: new files are notes again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +79,7 @@ class FollowedFolder:
     ignored: tuple[IgnoredFile, ...] = ()
     unasked: bool = False
     """The names of its subfolders wait for `folder_names`."""
+    pages: bool = False
 
 
 @dataclass(frozen=True, slots=True)

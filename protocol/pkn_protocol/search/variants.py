@@ -114,6 +114,9 @@ class Variants:
         long = min(len(mine), len(theirs)) >= LEAST_STEMS
         if mine and theirs and one.sketch == two.sketch and (long or one.title == two.title):
             return Likeness.SAME
+        if (shown.item_id, shown.audience) == (other.item_id, other.audience):
+            # Versions that were written at the same time.
+            return Likeness.NEAR_DUPLICATE
         if _is_cutting(shown, other) and (
             not mine or not theirs or similarity(mine, theirs) >= STILL_A_CUTTING
         ):

@@ -223,13 +223,17 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
     """Name the versions that a file's next one replaces, if edits are to stay current beside it."""
+    found, came = versions(db, source.item), get(db, source.record)
+    if came is None or (stored := stored_text(db, files, came.record)) is None:
+        return replaced_by(found, [source.record])
+    # After a drop or a move the source names a version that may have edits that the file lacks.
     dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
-    if dropped and (came := get(db, source.record)) is not None:
-        # The source then names the version that was kept or moved, which may have edits that the file lacks.
-        stored = stored_text(db, files, came.record)
-        if stored is not None and digest_of_content(stored.data or b"") != source.file.content:
-            return (min(dropped),)
-    return replaced_by(versions(db, source.item), [source.record])
+    if dropped and digest_of_content(stored.data or b"") != source.file.content:
+        return (min(dropped),)
+    # Own changes of fields alone are carried over, and need no merge.
+    own = (one.record for one in found if one.head and one.record.author == came.record.author)
+    same = [one.id for one in own if stored_text(db, files, one) == stored]
+    return replaced_by(found, [source.record, *same])
 
 
 def _added_to(

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.library.authoring.joined import Joined, heads_beside, join
+from pknd.library.authoring.joined import Joined, heads_beside, join, joined_heads
 from pknd.library.authoring.link_tables import missing_in
 from pknd.library.authoring.references import current_version, find_item, split_version
 from pknd.library.authoring.saved_files import allowed_by, note_saved
@@ -21,6 +21,7 @@ from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.hidden import content_of
 from pknd.library.items.links import links_in
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.store import Store
 
@@ -58,6 +59,12 @@ async def fetch_joined(
         with contextlib.suppress(DomainError):
             await contents.bring(held, max(deadline - clock(), 0.0))
     return joined
+
+
+def once_each(db: sqlite3.Connection, files: BlockFiles, listed: Sequence[Held]) -> list[Held]:
+    """List versions that read as one text once."""
+    first = {held.record.item_id: held for held in reversed(listed)}
+    return [one for one in listed if first[one.record.item_id] is one or not joined_heads(db, files, one)]
 
 
 def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | None) -> ItemDetail:

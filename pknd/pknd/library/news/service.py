@@ -26,6 +26,7 @@ from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, 
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
+from pknd.library.authoring.joined import join
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.news.addressed import mentions
 from pknd.library.news.gatherer import Gatherer, Watcher
@@ -37,6 +38,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import last_arrival
@@ -89,7 +91,9 @@ class NewsFeed:
 
         def work(db: sqlite3.Connection) -> list[NewsLine]:
             lines = _grouped(unseen(db, now=now, personal=True), bundled)
-            return [_line(db, one, count, view, holders) for one, count in lines[:limit]]
+            return [
+                _line(db, self._env.store.files, one, count, view, holders) for one, count in lines[:limit]
+            ]
 
         return await self._env.store.read(work)
 
@@ -248,7 +252,9 @@ class NewsFeed:
             found = seen_news(db, now=now, audience=self._audience(circle))
             looks = groupby(found, key=lambda one: one.seen)
             every = [line for _, together in looks for line in _grouped(list(together), bundled)]
-            lines = tuple(_line(db, one, count, view, holders) for one, count in every[:limit])
+            lines = tuple(
+                _line(db, self._env.store.files, one, count, view, holders) for one, count in every[:limit]
+            )
             return News(lines, len(found), len(every) - len(lines), 0, last_look(db))
 
         return await self._env.store.read(work)
@@ -264,7 +270,10 @@ class NewsFeed:
                 [one.piece for one in found], limit=limit, bundle_above=BUNDLE_ABOVE if bundled else None
             )
             by_seq = {one.piece.seq: one for one in found}
-            lines = [_line(db, by_seq[t.newest.seq], t.count, view, holders) for t in told.lines]
+            lines = [
+                _line(db, self._env.store.files, by_seq[t.newest.seq], t.count, view, holders)
+                for t in told.lines
+            ]
             looked = last_look(db)
             if circle is not None:
                 return News(tuple(lines), len(found), told.left, told.upto, looked)
@@ -301,7 +310,9 @@ def _new_matches(db: sqlite3.Connection, now: int) -> Counter[str]:
     return Counter(name for one in unseen(db, now=now) for name in one.piece.watches)
 
 
-def _line(db: sqlite3.Connection, one: Unseen, count: int, view: PeopleView, holders: Holders) -> NewsLine:
+def _line(
+    db: sqlite3.Connection, files: BlockFiles, one: Unseen, count: int, view: PeopleView, holders: Holders
+) -> NewsLine:
     held = get_row(db, one.rowid)
     if held is None:
         raise LookupError("news of a record that is not here")
@@ -326,7 +337,7 @@ def _line(db: sqlite3.Connection, one: Unseen, count: int, view: PeopleView, hol
         remark.shared,
         remark.kind,
         remark.value,
-        len(heads),
+        1 if len(heads) > 1 and join(db, files, heads) else len(heads),
         None if feed is None else feed[1],
         mention=is_mention,
         personal=one.piece.reason in PERSONAL,

@@ -196,7 +196,7 @@ class Follower:
         await self._note_empty([path for path in paths if not rested[path].size])
         failed: dict[str, str] = {}
         if chosen.found:
-            request = ImportRequest((str(self.folder.path),), self.folder.audience)
+            request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
             try:
                 summary = await self._import(request, chosen)
             except DomainError as error:

@@ -87,6 +87,7 @@ class Folders:
             (str(folder.path),),
             folder.audience,
             widen=request.widen,
+            pages=folder.pages,
             folder=request.folder,
             folder_names=request.folder_names,
         )
@@ -179,6 +180,7 @@ class Folders:
             else find_audience(self._importer.people, request.audience),
             usual=before.usual if widens(before.usual, default) else default,
             rest=before.rest if request.rest_s is None else request.rest_s,
+            pages=before.pages if request.pages is None else request.pages,
             is_mount=await in_own_thread(lambda: os.path.ismount(path)),
         )
 
@@ -216,4 +218,5 @@ class Folders:
             tuple(FileNote(path, note) for path, note in one.notes.items()),
             ignored,
             unasked=await self._env.store.read(partial(is_unasked, folder=folder.path)),
+            pages=folder.pages,
         )

@@ -21,10 +21,12 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files import shown
 from pknd.library.authoring.analysis import Analysed
 from pknd.library.authoring.drafts import wording_of
+from pknd.library.authoring.file_merges import merge_with_edits
 from pknd.library.authoring.planning import Plan, next_version
 from pknd.library.authoring.publisher import Draft, Made, Publisher
 from pknd.social.trust.circles import PUBLIC
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.relinking import targets_of
@@ -56,7 +58,7 @@ class _Drafted:
 
 
 class BatchWriter:
-    """Writer of the planned files of one import. `traces`: as in `Draft`. `pages`: notes become pages."""
+    """Writer of the planned files of one import. `traces`: as in `Draft`."""
 
     def __init__(
         self,
@@ -68,7 +70,6 @@ class BatchWriter:
         paths: Mapping[int, str],
         *,
         traces: bool,
-        pages: bool,
     ) -> None:
         self._env = env
         self._publisher = publisher
@@ -77,7 +78,6 @@ class BatchWriter:
         self._plans = plans
         self._paths = paths
         self._traces = traces
-        self._pages = pages
         self._run: int | None = None
         self._handles: dict[int, bytes] = {}
         self.done = Written()
@@ -173,7 +173,7 @@ class BatchWriter:
             draft = replace(draft, path=self._paths.get(number))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
-            if self._pages and draft.captured.kind is ItemKind.NOTE:
+            if self._plans[number].as_page and draft.captured.kind is ItemKind.NOTE:
                 draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
             if draft.item is None and survey.files[number].readers.most:
                 draft = replace(draft, is_attached=True)
@@ -205,6 +205,13 @@ class BatchWriter:
         along = None if self._run is None else partial(note_imported, number=self._run, items=new)
         await self._publisher.write(list(made.values()), along=along)
         self.done.stored.update(made)
+        if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
+            forked = await self._env.store.read(
+                lambda db: [number for number, one in later.items() if len(head_times(db, one.item_id)) > 1]
+            )
+            for number in forked:
+                if said := await merge_with_edits(self._env, self._publisher, later[number].id):
+                    self.done.notes.append(FileNote(shown(self._plans[number].file.path), said))
 
 
 def _no_room(error: DomainError) -> DomainError:

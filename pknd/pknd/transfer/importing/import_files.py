@@ -28,7 +28,7 @@ from pknd.formats.capture.files import shown
 from pknd.formats.capture.folder import FoundFile
 from pknd.library.authoring.filing import file_items
 from pknd.library.authoring.places import canonical
-from pknd.library.authoring.planning import Plan, plan_file
+from pknd.library.authoring.planning import Plan, as_page, plan_file
 from pknd.library.authoring.publisher import Publisher
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.circles import PRIVATE
@@ -174,7 +174,6 @@ class Importer:
             planned.new,
             planned.placing.paths,
             traces=request.keep_metadata,
-            pages=request.pages,
         )
         done, linked = writer.done, 0
         moving = await self._env.store.read(lambda db: moving_files(db, planned.new, people))
@@ -253,6 +252,9 @@ class Importer:
                     one.source,
                     traces=request.keep_metadata and survey.path(number) == one.file.path,
                 )
+                # A follower does not open again what the user has closed.
+                if request.pages and not (survey.keeps and plan.before is not None):
+                    plan = as_page(db, plan)
                 if one.is_retracted:
                     planned.skipped.append(FileNote(shown(one.file.path), "it was retracted"))
                     continue

@@ -9,6 +9,9 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+
+_PAGES = "folder-pages:{}"
 
 
 @value_class
@@ -16,7 +19,7 @@ class FollowedFolder:
     """A followed folder.
 
     `audience` is the user's choice, and `usual` the default for files. Files are published after `rest`
-    seconds without a change. `is_mount` marks a mount point.
+    seconds without a change. `is_mount` marks a mount point. With `pages` new notes become pages.
     """
 
     path: Path
@@ -24,14 +27,22 @@ class FollowedFolder:
     usual: str
     rest: float
     is_mount: bool = False
+    pages: bool = False
 
 
 def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
     """List the followed folders by their paths."""
-    rows = db.execute("SELECT path, audience, usual, rest, mount FROM followed_folder ORDER BY path")
+    rows = db.execute("SELECT number, path, audience, usual, rest, mount FROM followed_folder ORDER BY path")
     return [
-        FollowedFolder(Path(os.fsdecode(path)), audience, usual, rest, bool(mount))
-        for path, audience, usual, rest, mount in rows
+        FollowedFolder(
+            Path(os.fsdecode(path)),
+            audience,
+            usual,
+            rest,
+            bool(mount),
+            get_setting(db, _PAGES.format(number)) is not None,
+        )
+        for number, path, audience, usual, rest, mount in rows
     ]
 
 
@@ -42,6 +53,8 @@ def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterab
         "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",
         (os.fsencode(folder.path), folder.audience, folder.usual, folder.rest, folder.is_mount),
     )
+    if folder.pages:
+        put_setting(db, _PAGES.format(_number(db, folder.path)), b"")
     note_stamps(db, folder.path, stamps)
 
 
@@ -50,6 +63,7 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
     number = _number(db, path)
     if number is not None:
         db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
+        remove_setting(db, _PAGES.format(number))
         db.execute("DELETE FROM followed_folder WHERE number = ?", (number,))
 
 
