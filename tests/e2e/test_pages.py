@@ -53,7 +53,7 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
             assert len(heads(node, item)) == 1
         connect(ann, ben, cat)
         wait_for_all(nodes, "see three versions", lambda node: len(heads(node, item)) == 3)
-        assert "3 current" in ann.run("show", item).stdout
+        assert len(ann.pkn("show", item)["shown"]) == 3
         assert "pkn merge" in ann.run("history", item).stderr
 
         merged = cat.pkn("merge", item)["published"]["id"]

@@ -40,6 +40,11 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
     metavar="SECONDS",
     help=f"Publish a file after this time without a change (default {DEFAULT_REST_S:.0f}).",
 )
+@click.option(
+    "--kind",
+    type=click.Choice(["page", "note"]),
+    help="Make the notes pages, which their readers can edit; or new files notes again.",
+)
 @into_option
 @names_option
 @click.option("--dry-run", is_flag=True, help="Show what would be imported, and change nothing.")
@@ -49,6 +54,7 @@ def follow(
     folder: str | None,
     audience: str | None,
     rest: float | None,
+    kind: str | None,
     into: str | None,
     folder_names: bool | None,
     dry_run: bool,
@@ -63,12 +69,14 @@ def follow(
     A renamed file stays the same item. If you delete a file, its item stays, and pkn follow names it with the
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
+    Edits of a page are merged with each change of its file. pkn never writes to the file.
+
     Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
     only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
     is_placed = into is not None or folder_names is not None
     if folder is None:
-        if is_placed or audience is not None or rest is not None or dry_run:
+        if is_placed or kind or audience is not None or rest is not None or dry_run:
             raise click.UsageError("name the folder to follow", click.get_current_context())
         show_folders(app)
         return
@@ -76,13 +84,15 @@ def follow(
     if (
         audience is None
         and rest is None
-        and not (dry_run or is_placed)
+        and not (dry_run or is_placed or kind)
         and (known := _followed(app, path)) is not None
     ):
         show_folder(app, known)
         return
+    pages = None if kind is None else kind == "page"
+    as_pages = pages if pages is not None else (known := _followed(app, path)) is not None and known.pages
     planning = ImportRequest(
-        (path,), audience, dry_run=True, widen=True, folder=into, folder_names=folder_names
+        (path,), audience, dry_run=True, widen=True, pages=as_pages, folder=into, folder_names=folder_names
     )
     asking = not yes and can_ask()
     if dry_run or asking:
@@ -93,7 +103,7 @@ def follow(
             planned = read(
                 ImportSummary, run_import(app, replace(planning, folder_names=folder_names), "counting")
             )
-        show_plan(app, planned, (path,))
+        show_plan(app, planned, (path,), pages=as_pages)
         if dry_run:
             finish(app, reply, "to import", named=True)
             return
@@ -103,7 +113,7 @@ def follow(
     reply = run_widening(
         app,
         FOLLOW,
-        FollowRequest(path, audience, rest, widen=yes, folder=into, folder_names=folder_names),
+        FollowRequest(path, audience, rest, widen=yes, pages=pages, folder=into, folder_names=folder_names),
         "importing",
     )
     known = _followed(app, path)

@@ -52,7 +52,7 @@ _PLAN_COLUMNS = 100
 @click.argument("paths", nargs=-1, required=True, type=click.Path())
 @options.audience("Who may read the files; front matter can narrow it.")
 @click.option(
-    "--kind", type=click.Choice(["page"]), help="Make new and changed notes pages, which others can edit."
+    "--kind", type=click.Choice(["page"]), help="Make the notes pages, which their readers can edit."
 )
 @into_option
 @names_option
@@ -113,7 +113,7 @@ def import_paths(
         reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
         planned = read(ImportSummary, reply)
         if dry_run:
-            show_plan(app, planned, absolute)
+            show_plan(app, planned, absolute, pages=request.pages)
             finish(app, reply, "to import", named=True)
             return
         if planned.unasked:
@@ -126,7 +126,7 @@ def import_paths(
             finish(app, reply, "imported", asking=True)
             return
         if planned.imported or planned.feeds or planned.moved:
-            show_plan(app, planned, absolute)
+            show_plan(app, planned, absolute, pages=request.pages)
             ask(planned)
             yes = any(one.widened for one in planned.left)
     finish(
@@ -181,7 +181,7 @@ def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
     return replace(some, also=choose(ignored, lambda path: harmless(short_path(path))))
 
 
-def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
+def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
     """Name the files for each audience, on stderr."""
     if app.json:
         return
@@ -191,6 +191,10 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str]) -> None:
         click.echo(line, err=True)
     _say_place(app, planned)
     _few(app, list(folder_lines(planned)))
+    if pages:
+        app.note("the texts become pages, which their readers can edit")
+    elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
+        app.note("only you can edit new notes; to let a circle's members edit them, add --kind page")
     _few(
         app,
         [

@@ -38,6 +38,7 @@ def show_folder(app: App, folder: FollowedFolder) -> None:
             ("folder", harmless(folder.path)),
             ("state", harmless(_state(folder))),
             ("new files", f"to {readers(folder.audience)}, after {span(folder.rest_s)} of rest"),
+            ("kind", "pages, which their readers can edit" if folder.pages else ""),
             ("published", count(folder.files, "file")),
             ("waiting", count(folder.waiting, "file") if folder.waiting else ""),
         ]

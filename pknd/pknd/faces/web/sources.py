@@ -163,6 +163,7 @@ async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
     wanted = FollowRequest(
         await asyncio.to_thread(_folder, fields),
         field(fields, "to") or None,
+        pages={"page": True, "note": False}.get(field(fields, "kind")),
         widen=bool(field(fields, "widen")),
     )
     return {"followed": await _summary(face.services.folders.follow(wanted))}

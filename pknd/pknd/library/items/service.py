@@ -62,7 +62,7 @@ from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.detail import detail_of
 from pknd.library.items.hidden import own_payload, with_hidden
 from pknd.library.items.history import history_of
-from pknd.library.items.joined import joined_payload, read_joined, with_joined
+from pknd.library.items.joined import joined_payload, once_each, read_joined, with_joined
 from pknd.library.items.linking import Linking
 from pknd.library.items.media import Media
 from pknd.library.items.remarks import comments_of, with_marks
@@ -243,7 +243,9 @@ class Items:
             page = found[: wanted.limit]
             more = len(found) > wanted.limit
             return ItemList(
-                tuple(summary_of(db, held, view, holders) for held in page),
+                tuple(
+                    summary_of(db, held, view, holders) for held in once_each(db, self._env.store.files, page)
+                ),
                 f"{page[-1].record.time}.{page[-1].rowid}" if more else None,
             )
 
