@@ -62,7 +62,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     try:
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     except DomainError as error:
-        if error.code is not ErrorCode.RETRACTED:
+        if error.code != ErrorCode.RETRACTED:
             raise
         return await as_new(request, "It was deleted meanwhile. You can keep your text as a new one.")
 
@@ -71,7 +71,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
         try:
             published = await face.services.items.edit(ref, change)
         except DomainError as error:
-            if error.code is not ErrorCode.NO_SUCH_ITEM:
+            if error.code != ErrorCode.NO_SUCH_ITEM:
                 raise
             sheet.values["base"] = values_of(item)["base"]
             raise DomainError(ErrorCode.CONFLICT, _BASE_GONE) from error

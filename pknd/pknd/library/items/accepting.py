@@ -118,7 +118,7 @@ class Accepting:
                     await self.accept(cid_text(cid), MergeRequest(), timeout_s=_FETCH_SECONDS)
                 except DomainError as error:
                     log.event("edit.not_accepted", LogLevel.WARNING, comment=cid_text(cid), error=error.code)
-                    if error.code is ErrorCode.UNREACHABLE:
+                    if error.code == ErrorCode.UNREACHABLE:
                         # Its files may come later.
                         seen = {}
             self._seen = seen
@@ -182,7 +182,7 @@ class Accepting:
             return await self._items.told(now.versions[0].record, (), unchanged=True)
         whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
         change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
-        sent = await self._items.attaching.from_friend(one.record, now.text, change)
+        sent = await self._items.attaching.from_friend(one, now.text, change)
         published = await self._items.edit(cid_text(one.record.item_id), sent.request, is_suggested=True)
         await sent.publish_files()
         return published

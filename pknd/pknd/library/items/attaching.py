@@ -29,6 +29,7 @@ from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import find_item
 from pknd.library.authoring.remarks import audience_of_remark
+from pknd.library.authoring.suggestions import Suggested
 from pknd.library.authoring.uploads import embedded_names, name_on_disk, names_in, with_ids
 from pknd.library.authoring.web_pages import WebPage
 from pknd.library.items.content_reader import ContentReader
@@ -121,18 +122,18 @@ class Attaching:
             request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
         return WithFiles(request, tuple(uploads), tuple(notes))
 
-    async def from_friend(self, suggestion: Record, before: str, request: EditRequest) -> WithFiles:
+    async def from_friend(self, suggested: Suggested, before: str, request: EditRequest) -> WithFiles:
         """Copy the files that a friend sent to the author alone, so that all readers get them.
 
         Raises:
             DomainError: a file has not arrived.
         """
         text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
-        if suggestion.audience != only_me:
+        if (suggestion := suggested.record).audience != only_me:
             return WithFiles(request)
         uploads = {}
         for name in await asyncio.to_thread(embedded_names, text):
-            if name in before or (cid := named_item(name)) is None:
+            if name in before or name not in suggested.patch.diff or (cid := named_item(name)) is None:
                 continue
             if (held := await self._store.read(partial(get, cid=cid))) is None:
                 raise DomainError(
