@@ -137,7 +137,7 @@ class ScriptedServices:
         await self._script.pause()
         yield QueryUpdate(QueryResult(request.query, True, 1, 1, 1, 2.5, ()), final=True)
 
-    async def news(self, *, limit: int, bundled: bool, circle: str | None = None) -> News:
+    async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
         self._script.asked.append(("news", limit, bundled))
         return News((), 0, 0, 0)
 
