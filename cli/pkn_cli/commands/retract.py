@@ -114,6 +114,13 @@ def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
         item = comment.id
     elif not yes:
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
+        if (
+            detail.earlier
+            and (meant := planned_retraction(app, RetractRequest((item,))).items[0].id) != detail.item
+        ):
+            # An old reference shows the new item, and retracts the old one.
+            earlier = (app.client.call(ITEM.of(one), ShowOptions(fetch=False)) for one in detail.earlier)
+            detail = next(one for one in earlier if one.item == meant)
         archives = archive and detail.joint
         if detail.linked and not archives:
             for line in attachment_lines(planned_retraction(app, RetractRequest((detail.item,))).attachments):
@@ -132,6 +139,10 @@ def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
         name_archived(app, [done.id])
         return
     app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
+    if done.moved_to is not None:
+        app.note(
+            f"its new item stays; to retract that too: {app.typed(f'retract {item_ref(done.moved_to)}')}"
+        )
     name_former_readers(app, done.former_readers)
     for line in attachment_lines(done.attachments):
         app.note(line)
