@@ -25,7 +25,7 @@ PLATFORMS = (
     "x86_64-apple-darwin",
     "x86_64-pc-windows-msvc",
 )
-NOT_SERVED = {("x86_64-pc-windows-msvc", "3.15")}
+NOT_SERVED = {("x86_64-pc-windows-msvc", "3.15"), ("x86_64-apple-darwin", "3.15")}
 """As README says: zeroconf has no wheel there."""
 _TOOLS = (
     "pytest",
@@ -124,7 +124,7 @@ def test_an_installation_needs_no_compiler(python: str, wheel: Path, tmp_path: P
 def test_each_platform_has_all_wheels(platform: str) -> None:
     for version in VERSIONS:
         if (platform, version) not in NOT_SERVED:
-            target = ("--python-platform", platform, "--python-version", version)
+            target = ("--python-platform", platform, "--python-version", version, "--python", sys.executable)
             _run(UV, "pip", "compile", "pyproject.toml", "--extra=assistants", "--only-binary=:all:", *target)
 
 
