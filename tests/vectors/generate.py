@@ -179,6 +179,19 @@ def valid_records() -> list[tuple[str, Record]]:
             "links: a%20b.md#top to the first note, [[ Drag\\|it ]] to a handle, ./ to itself, C#.md nowhere",
             signed("note", Item(title="Links", links=(first.id,), targets=pack_targets(table, 48))),
         ),
+        ("a note in the place of the first one", signed("note", Item(title="New", was=(first.id,)))),
+        (
+            "the notice that the first note has moved",
+            _raw(
+                {
+                    "kind": "note",
+                    "title": "t",
+                    "item": CidLink(first.id),
+                    "replaces": [CidLink(first.id)],
+                    "moved": True,
+                }
+            ),
+        ),
         ("the note with that handle", signed("note", Item(title="Drag", handle=b"a handle"))),
         ("a table without room for all", signed("note", Item(title="t", targets=pack_targets(table, 24)))),
         (

@@ -190,6 +190,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: 
     for line in plan_lines(planned, roots, min(prose_columns(), _PLAN_COLUMNS)):
         click.echo(line, err=True)
     _say_place(app, planned)
+    _say_moves(app, planned)
     _few(app, list(folder_lines(planned)))
     if pages:
         app.note("the texts become pages, which their readers can edit")
@@ -237,11 +238,15 @@ def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
         retract_items,
     )
 
-    request = RetractRequest(items, archive=True)
+    request = RetractRequest(items, archive=True, moved=left[0].moves is not None)
     click.echo("These items are shared with more people than their files now allow:", err=True)
     planned = planned_retraction(app, request)
     for line in described(planned):
         click.echo(line, err=True)
+    if request.moved:
+        click.echo(
+            "Links lead to the new items. You keep old versions and comments in private notes.", err=True
+        )
     if click.confirm("Retract for good?", err=True):
         retract_items(app, request)
         archived = [one.id for one in planned.items if one.archived]
@@ -326,6 +331,15 @@ def _say_bundles(app: App, summary: ImportSummary) -> None:
             _note(app, f"{name} is damaged; what stands before that is stored: {one.damage}")
 
 
+def _say_moves(app: App, summary: ImportSummary) -> None:
+    if number := sum(bool(one.moves) for one in summary.left):
+        _note(
+            app,
+            f"links to {count(number, 'earlier item')} lead to the new ones; "
+            "old versions and comments stay behind, with their readers",
+        )
+
+
 def _say_place(app: App, summary: ImportSummary) -> None:
     if number := summary.with_place:
         _note(
@@ -366,7 +380,9 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
         _note(app, f"to import retracted files again: {app.typed('import PATH --again')}")
-    left = [one for one in summary.left if not (asking and _is_too_wide(one))]
+    if not (asking or summary.dry_run):
+        _say_moves(app, summary)
+    left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
     _few(
         app,
         [

@@ -53,7 +53,7 @@ def install(app: App) -> None:
 def remove(app: App) -> None:
     """Remove the service.
 
-    On Linux and Windows a running daemon continues until pkn down. macOS stops it with its service.
+    A running daemon continues until pkn down.
     """
     manager = _manager(app)
     if manager.file.exists():

@@ -73,6 +73,10 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
         offset=int(offset) if offset.isdecimal() else 0,
     )
     told |= await _audiences(face)
+    if "url" in query and request.method == "GET":
+        # Any site can fill this in. As a quotation its words cannot name readers by front matter.
+        note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
+        told["typed"] = {"url": query["url"], "title": query.get("title", ""), "note": note}
     found = await face.services.items.bookmarks(wanted)
     return face.page(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
 
@@ -81,13 +85,13 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
     url = field(fields, "url").strip()
     wanted = PublishRequest(
         url=url if "://" in url else f"https://{url}",
+        title=field(fields, "title").strip() or None,
         text=field(fields, "note").strip() or None,
         tags=typed_tags(field(fields, "tags")),
         audience=field(fields, "to") or None,
         fetch=not field(fields, "offline"),
         widen=bool(field(fields, "widen")),
         folder=field(fields, "into") or None,
-        folder_names={"yes": True, "no": False}.get(field(fields, "names")),
     )
     return {"kept": await face.services.items.publish(wanted)}
 
@@ -165,6 +169,7 @@ async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
         field(fields, "to") or None,
         pages={"page": True, "note": False}.get(field(fields, "kind")),
         widen=bool(field(fields, "widen")),
+        folder_names={"yes": True, "no": False}.get(field(fields, "names")),
     )
     return {"followed": await _summary(face.services.folders.follow(wanted))}
 

@@ -67,7 +67,7 @@ class ItemReaders:
     async def check_unmoved(self, item: str) -> None:
         """Refuse the whole id of an item that has moved."""
         old = named_item(f"pkn:{item}")
-        if old is not None and await self._env.store.read(lambda db: moved_to(db, old)):
+        if old is not None and await self._env.store.read(lambda db: moved_to(db, old) is not None):
             step = NextStep(Step.SHOW_ITEM, {"item": item})
             raise DomainError(ErrorCode.CONFLICT, "it has other readers now, so nothing was sent", step)
 
