@@ -51,6 +51,7 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
     else:
+        await face.services.pages.readers.check_unmoved(ref)
         request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
         written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
