@@ -63,7 +63,7 @@ def test_a_name_that_is_an_item_and_a_file_is_asked_about(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "deed").mkdir()
-    daemon.on("GET", "/v1/items/pkn%3Adeed", DETAIL)
+    daemon.on("GET", "/v1/items/pkn:deed", DETAIL)
     result = run("retract", "deed", "--yes")
     assert result.exit_code == 1 and "./deed" in result.stderr
     daemon.answers.clear()

@@ -11,6 +11,7 @@ from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS, mark_note
@@ -36,7 +37,7 @@ from pknd.library.authoring.mentions import (
 )
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import find_item, find_record, split_version
+from pknd.library.authoring.references import find_item, find_record
 from pknd.library.authoring.verdicts import base_of_mark, verdicts_on
 from pknd.library.authoring.web_pages import entry_page
 from pknd.social.trust.audiences import audience_label, find_audience, widens

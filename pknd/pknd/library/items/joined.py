@@ -9,13 +9,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.items import ItemDetail, Linked
+from pkn_protocol.control.references import split_version
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.authoring.joined import Joined, heads_beside, join, joined_heads
 from pknd.library.authoring.link_tables import missing_in
-from pknd.library.authoring.references import current_version, find_item, split_version
+from pknd.library.authoring.references import current_version, find_item
 from pknd.library.authoring.saved_files import allowed_by, note_saved
 from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.hidden import content_of
