@@ -88,6 +88,7 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     plan = await reaches(await write(anna, "# Plan\n\n@Chiara boks it. %%@Bruno%%"), bruno, chiara)
     await reaches(await edit(bruno, plan, "# Plan\n\n@Chiara books it."), anna, chiara)
     assert (await inbox(chiara), await inbox(bruno)) == ([("Anna", "mention", 1)], [])
+    await page.get(f"/items/{plan}", **{"Sec-Fetch-Dest": "empty"})
     assert "<title>(1) Inbox" in (await page.get("/inbox"))[1]
     _, text = await page.get(f"/items/{plan}")
     assert "<title>Plan" in text
@@ -125,6 +126,9 @@ async def test_petnames_strangers_and_former_members(office: Office, page: Brows
     seen = await show(anna, note)
     assert "rumpy" not in repr(seen)
     assert [one.text for one in (*seen.mentions, *seen.comments[0].mentions)] == ["@Bruno"] * 2
+    _, asked = await page.send("/write", title="Is it so, @Grumpy?", text="I wonder.", to="aero")
+    assert "Is it so, @Bruno?" in asked
+    await until_so("all three", lambda: inbox(bruno), [("Chiara", "mention", 1)] * 3)
     draft = await write(chiara, "For @Anna.", to="private")
     assert "Anna cannot read this" in " ".join(draft.warnings)
     assert "Anna cannot read this" in (await page.send(f"/items/{draft.id}/comments", text="@Anna look"))[1]

@@ -23,17 +23,20 @@ def routes() -> list[web.RouteDef]:
 @web.middleware
 async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Count the unread entries for the menu of a whole page."""
-    if COOKIE in request and request.headers.get("Sec-Fetch-Dest", "document") == "document":
+    if COOKIE in request and _is_page(request):
         request[UNREAD] = await request.app[FACE].services.news.unread()
     return await handler(request)
 
 
 async def read_entries(request: web.Request, item: str) -> None:
-    """Mark the news about an item as read, unless another site or a prefetch asks for its page."""
+    """Mark the news about an item as read. A page that only refreshes itself may have no reader."""
     news = request.app[FACE].services.news
-    is_own = request.headers.get("Sec-Fetch-Site", "none") in ("same-origin", "none")
-    if is_own and "Sec-Purpose" not in request.headers and await news.opened(item):
+    if _is_page(request) and "Sec-Purpose" not in request.headers and await news.opened(item):
         request[UNREAD] = await news.unread()
+
+
+def _is_page(request: web.Request) -> bool:
+    return request.headers.get("Sec-Fetch-Dest", "document") == "document"
 
 
 async def _inbox(request: web.Request) -> web.StreamResponse:

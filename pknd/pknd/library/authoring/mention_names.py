@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
+from itertools import pairwise
 from unicodedata import normalize
 
 from pkn_protocol.control.comments import Mention
@@ -72,8 +73,9 @@ class Names:
 
     def in_text(self, text: str) -> Iterator[Named]:
         """Yield the longest known name after each sign, or else its first word."""
-        for start in at_signs(text):
-            rest = text[start + 1 : start + _NAME_CHARS].partition("\n\n")[0]
+        for start, following in pairwise([*at_signs(text), len(text)]):
+            # Ending near the next sign keeps the work linear.
+            rest = text[start + 1 : min(start + _NAME_CHARS, following + 2)].partition("\n\n")[0]
             if named := self._longest(start, rest):
                 yield named
             elif (word := _WORD.match(rest)) and _END.match(rest, word.end()):

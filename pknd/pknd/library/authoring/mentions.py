@@ -5,7 +5,9 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import TypeVar
 
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
@@ -22,6 +24,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import get, versions
 
+_Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")
 _WRITTEN_KINDS = ("note", "page", "question", "bookmark")
 _MOST_OFFERED, _MOST_WARNINGS = 8, 10
@@ -77,8 +80,12 @@ def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, 
 
 
 def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
-    """Add the mentions of an item's text. Attached files and program code have none."""
-    text = (captured.text or "")[:SHOWN_TEXT_BYTES] if _is_prose(captured.kind, body) else ""
+    """Add the mentions of an item's title and text. Attached files and program code have none."""
+    text = (
+        f"{body.title}\n\n{(captured.text or '')[:SHOWN_TEXT_BYTES]}"
+        if _is_prose(captured.kind, body)
+        else ""
+    )
     if "@" not in text or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
@@ -192,22 +199,23 @@ class Mentions:
 
         return await self._store.read(work)
 
-    async def publishable(self, text: str | None, edited: str = "") -> str | None:
-        """Take the petnames out of a typed text's new mentions."""
-        if text is None or "@" not in text:
-            return text
-        view = self._people.view
+    async def publishable(self, request: _Request, edited: str = "") -> _Request:
+        """Take the petnames out of the new mentions in a typed title and text."""
+        view, typed = self._people.view, (request.title, request.text)
+        if not any("@" in part for part in typed if part):
+            return request
 
-        def work(db: sqlite3.Connection) -> str:
+        def work(db: sqlite3.Connection) -> list[str | None]:
             before = self._text(db, find_item(db, edited).record.id) if edited else ""
-            return without_petnames(view, text, before=before)
+            return [part and without_petnames(view, part, before=before) for part in typed]
 
-        return await self._store.read(work)
+        title, text = await self._store.read(work)
+        return replace(request, title=title, text=text)
 
     def _text(self, db: sqlite3.Connection, version: Cid) -> str:
         held = get(db, version)
         if held and isinstance(item := held.record.body, Item) and _is_prose(held.record.kind, item):
-            return read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or ""
+            return f"{item.title}\n\n{read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or ''}"
         return ""
 
     def _readers(self, db: sqlite3.Connection, to: str, item: str) -> Readers:

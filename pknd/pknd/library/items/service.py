@@ -131,7 +131,7 @@ class Items:
         default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        request = replace(request, text=await self.mentions.publishable(request.text))
+        request = await self.mentions.publishable(request)
         page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             page = await self._pages.fetch(request.url)
@@ -176,7 +176,7 @@ class Items:
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, request)
         if not is_suggested:
-            request = replace(request, text=await self.mentions.publishable(request.text, ref))
+            request = await self.mentions.publishable(request, ref)
         view = self._people.view
         if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
             return await suggest(self._env, self._publisher, self.contents, named, request)
