@@ -25,6 +25,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QUERY, Hit, QueryRequest, Scope
 from pkn_protocol.control.references import item_link
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.verdicts import Verdict
 
 MOST_RESULTS = 50
 _MOST_LISTED = 100
@@ -240,7 +241,12 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,
         **({"by_meaning": True} if isinstance(item, Hit) and item.by_meaning else {}),
         **_citation(item.item, item.time, item.audience),
+        **({"verdicts": list(map(_verdict, item.verdicts))} if item.verdicts else {}),
     }
+
+
+def _verdict(verdict: Verdict) -> JsonObject:
+    return {"mark": verdict.mark, "by": verdict.author_name, "date": date(verdict.time)}
 
 
 def _citation(item: str, time: int, audience: str) -> JsonObject:
@@ -251,6 +257,8 @@ def _event(line: NewsLine) -> JsonObject:
     """Say what made a note news, and who did it."""
     said = line.comment or line.shared
     event: JsonObject = {"happened": line.remark or ("edited" if line.changed else line.reason.value)}
+    if line.mention:
+        event["mentions_user"] = True
     if said is not None:
         text = said.text if isinstance(said, Comment) else said.note
         event["remark"] = {"by": said.author_name, "by_user": said.own, "text": text, "date": date(said.time)}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections.abc import Iterator
 from dataclasses import replace
@@ -82,13 +83,18 @@ def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, 
 def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
     """Add the mentions of an item's title and text. Attached files and program code have none."""
     text = (
-        f"{body.title}\n\n{(captured.text or '')[:SHOWN_TEXT_BYTES]}"
-        if _is_prose(captured.kind, body)
-        else ""
+        _with_title(body, (captured.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(captured.kind, body) else ""
     )
     if "@" not in text or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
+
+
+def _with_title(item: Item, text: str) -> str:
+    """Add a title that has names of its own. One that was taken from the text has lost the marks of code."""
+    return (
+        text if all(word in text for word in re.findall(r"@\w+", item.title)) else f"{item.title}\n\n{text}"
+    )
 
 
 def _is_prose(kind: str, item: Item) -> bool:
@@ -215,7 +221,7 @@ class Mentions:
     def _text(self, db: sqlite3.Connection, version: Cid) -> str:
         held = get(db, version)
         if held and isinstance(item := held.record.body, Item) and _is_prose(held.record.kind, item):
-            return f"{item.title}\n\n{read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or ''}"
+            return _with_title(item, read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or "")
         return ""
 
     def _readers(self, db: sqlite3.Connection, to: str, item: str) -> Readers:
