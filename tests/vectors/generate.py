@@ -193,6 +193,8 @@ def valid_records() -> list[tuple[str, Record]]:
             ),
         ),
         ("the note with that handle", signed("note", Item(title="Drag", handle=b"a handle"))),
+        ("a note in a folder", signed("note", Item(title="Leave", path="/hr/us"))),
+        ("a path that counts as absent", _raw({"kind": "note", "title": "t", "path": "/hr/../x"})),
         ("a table without room for all", signed("note", Item(title="t", targets=pack_targets(table, 24)))),
         (
             "targets and a handle of other sizes",

@@ -43,7 +43,9 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     if tree.folder.path == TOP:
         context["recent"] = (await _changes(face, wanted, _RECENT)).items
     if entries and entries[0].is_front:
-        front = await face.services.items.show(tree.id_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS)
+        front = await face.services.items.show(
+            tree.id_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
+        )
         context |= {"front": front, "text": await rendered(face, front), "may_edit": may_edit(front)}
     return context
 

@@ -255,7 +255,9 @@ class Items:
         view, now = self._people.view, self._env.now()
         return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
 
-    async def show(self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False) -> ItemDetail:
+    async def show(
+        self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False, related: bool = True
+    ) -> ItemDetail:
         held = await self._env.store.read(lambda db: find_item(db, ref))
         item = held.record.body
         # A film is fetched by those who watch it, from where they are.
@@ -281,7 +283,7 @@ class Items:
             path = file_of(db, held.record.item_id)
             others = [
                 Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
-                for one in self._related(db, held, _MOST_RELATED)
+                for one in (self._related(db, held, _MOST_RELATED) if related else ())
                 if isinstance(one.record.body, Item)
             ]
             return replace(
