@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import os
 import random
+import sqlite3
 import time
 from collections.abc import Mapping
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from statistics import mean
@@ -29,6 +31,7 @@ from tests.support.harness import Node
 LANGUAGES = ("de", "es", "ru", "zh")
 _EVERY = 4
 """Of XQuAD's 1,190 questions."""
+_DIMENSIONS = 384
 _MOST_POLLS = 7200
 
 
@@ -36,7 +39,7 @@ def run() -> list[Figure]:
     figures: list[Figure] = []
     for held in map(collection, filter(is_there, COLLECTIONS)):
         with member_with(held) as member:
-            figures += [*embedded(member.node, held.name), *_judged(held, member)]
+            figures += [*embedded(member.node, held.name), *_judged(held, member), _half_done(held, member)]
     handbook = Path(os.environ.get("PKN_BENCH_HANDBOOK") or folder_of("guidebook"))
     if handbook.is_dir():
         with member_of(handbook.resolve()) as member:
@@ -106,6 +109,18 @@ def _judged(held: Collection, member: Member) -> list[Figure]:
         ),
         _nonsense(held.name, member),
     ]
+
+
+def _half_done(held: Collection, member: Member) -> Figure:
+    """Go back to where half of the items have the vector of their summary, and the others none."""
+    member.node.stop()
+    with closing(sqlite3.connect(member.node.home / "pkn.db")) as db, db:
+        db.execute("DELETE FROM embedding WHERE doc < (SELECT avg(doc) FROM document)")
+        db.execute("UPDATE embedding SET vectors = substr(vectors, 1, ?), sentences = x''", (_DIMENSIONS,))
+    member.node.start().pkn("config", "set", "meaning", "english")
+    return _figure(
+        f"{held.name}, with half of the summaries", "nDCG@10", *_quality(held, member, held.queries)
+    )
 
 
 def _nonsense(name: str, member: Member) -> Figure:

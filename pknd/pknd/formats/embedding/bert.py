@@ -69,7 +69,7 @@ class _Linear:
         self._bias = tensors.whole(f"{name}.bias") * np.float32(scale)
 
     def __call__(self, x: Floats) -> Floats:
-        y = self._weight @ x
+        y: Floats = self._weight @ x
         y += self._bias
         return y
 

@@ -65,8 +65,7 @@ class Session:
         """Embed a question, or say why that is not possible."""
         try:
             async with asyncio.timeout(_QUESTION_SECONDS):
-                # Just after the daemon's start, a model that was in use is back within moments.
-                if not self._settled.is_set() and await self._store.read(embeddings.model_of):
+                if await self._is_back_soon():
                     await self._settled.wait()
                 if self.model is None:
                     return self.problem or "the model is not ready yet"
@@ -78,6 +77,12 @@ class Session:
             self._failure = error
             self._work.set()
             return str(error)
+
+    async def _is_back_soon(self) -> bool:
+        """Tell whether a model that was in use is only loading, as after the daemon's start."""
+        if self._settled.is_set() or (self.download is not None and self.download.received):
+            return False
+        return await self._store.read(embeddings.model_of) is not None
 
     async def _folder(self) -> Path:
         if self.setting not in PUBLISHED:

@@ -1,0 +1,294 @@
+"""Search by meaning, with the real English model."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import shutil
+import threading
+from collections.abc import Iterator
+from contextlib import closing
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pkn_cli.assistants import Allowed, server
+from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.query import QueryRequest, QueryResult
+from pknd.formats.embedding.embedder import Download, Embedder
+from pknd.formats.embedding.models import CONFIG, LENGTH, PUBLISHED, WEIGHTS, ModelError, fingerprint
+from pknd.library.search.meaning.sentences import sentences_in
+from pknd.library.search.second_try import final_result
+from tests.support.harness import Node, running, wait_for
+from tests.support.homes import damage
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import befriend, until_read
+from tests.support.models import english_model
+from tests.support.page import Browser, published
+from tests.support.page import anna as anna
+from tests.support.page import browser as browser
+from tests.support.sharing import rows
+
+needs_model = pytest.mark.needs("model")
+DAYS_OFF = "How many days off do I get?"
+VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
+BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
+OFFICE = """# Office
+
+## Printing
+The printer on the second floor takes jobs from each laptop in the network. Paper and toner lie in the
+cupboard beside it, and the caretaker orders more on Mondays. Colour pages cost ten times as much as grey
+ones. Scans arrive by mail within a minute, as long as the sheets have no staples.
+
+## Arriving
+The front entrance opens at seven in the morning, and the reception is staffed from eight.
+Employees who drive may leave their **vehicles** in the underground garage for free.
+"""
+
+
+async def ask(person: Inside, words: str, **more: Any) -> QueryResult:
+    return await final_result(person.daemon.library.queries.query(QueryRequest(words, **more)))
+
+
+async def found(person: Inside, words: str, **more: Any) -> list[str]:
+    return [hit.title for hit in (await ask(person, words, **more)).hits]
+
+
+async def until_embedded(person: Inside, count: int) -> None:
+    async def progress() -> tuple[bool, int, int]:
+        state = await person.daemon.library.meaning.state()
+        return state.ready, state.done, state.total
+
+    await until_so("the vectors", progress, (True, count, count))
+
+
+async def until_alert(person: Inside, words: str) -> None:
+    async def is_told() -> bool:
+        return any(words in one.text for one in await person.daemon.faces.report.alerts())
+
+    await until_so(f"an alert with {words!r}", is_told, True)
+
+
+def workers() -> list[psutil.Process]:
+    alive = (one for one in psutil.Process().children() if one.status() != psutil.STATUS_ZOMBIE)
+    return [one for one in alive if "pknd.formats.embedding.process" in one.cmdline()]
+
+
+@needs_model
+async def test_a_friends_notes_are_found_in_other_words(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    bruno = Inside("Bruno", tmp_path)
+    async with bruno.running():
+        await befriend(anna, bruno)
+        vacation = await published(bruno, VACATION)
+        bread = await published(anna, BREAD)
+        await until_read(anna, "Vacation")
+        assert await found(anna, DAYS_OFF) == []
+        assert "download of 91" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
+        await browser.send("/meaning", model="english")
+        await until_embedded(anna, 2)
+        await published(bruno, OFFICE)
+        await until_read(anna, "Office")
+        await until_embedded(anna, 3)
+
+        [hit] = (await ask(anna, DAYS_OFF, explain=True)).hits
+        assert (hit.title, hit.by_meaning) == ("Vacation", True)
+        assert hit.explain and hit.text_parts == {"words": 0, "meaning": hit.explain["text"]}
+        [hit] = (await ask(anna, "Where can I park my car at the office?")).hits
+        assert hit.passage and hit.passage.startswith("Employees who drive may leave their vehicles")
+        assert not hit.by_meaning
+        assert "found by meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
+        assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
+        experts = await anna.daemon.library.discovering.who(WhoRequest(DAYS_OFF))
+        assert [one.author_name for one in experts.people] == ["Bruno"]
+
+        for binding in ("-weeks", '-"paid leave"', '"days off"', "tag:food", "kind:file"):
+            assert await found(anna, f"{DAYS_OFF} {binding}", as_typed=True) == [], binding
+        assert await found(anna, f"{DAYS_OFF} author:Bruno -sourdough") == ["Vacation"]
+        assert await found(anna, DAYS_OFF, words_only=True) == await found(anna, "xqzvk wrtpl") == []
+        # Peers are answered by words alone.
+        assert await found(anna, "making bread") == ["Sourdough"]
+        assert await found(bruno, "making bread") == []
+
+        await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
+        await until_embedded(anna, 3)
+        assert await found(anna, "making bread") == []
+        related = await anna.daemon.library.discovering.related(bread, limit=5)
+        assert "Vacation" in [one.title for one in related.items]
+
+        workers()[0].kill()
+        assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
+        await bruno.daemon.library.items.retract(vacation)
+        await until_embedded(anna, 2)
+        assert await found(anna, DAYS_OFF) == ["Holidays"]
+        assert len(rows(anna, "SELECT doc FROM embedding")) == 2
+
+    await browser.send("/meaning", model="off")
+    await until("no vectors", lambda: not rows(anna, "SELECT doc FROM embedding"))
+    assert workers() == []
+
+
+@needs_model
+async def test_words_go_on_when_the_model_is_damaged_or_changed(anna: Inside, tmp_path: Path) -> None:
+    folder = shutil.copytree(english_model(), tmp_path / "model")
+    await published(anna, VACATION)
+    await anna.config.set("meaning", str(folder))
+    await until_embedded(anna, 1)
+    vectors = rows(anna, "SELECT vectors FROM embedding")
+
+    (folder / WEIGHTS).write_bytes(b"cut")
+    result = await ask(anna, "paid leave")
+    assert result.hits and result.meaning_problem == "searched by words only: the model's files have changed"
+    await until_alert(anna, "have changed")
+    await anna.config.set("meaning", str(folder))
+    await until_alert(anna, "is damaged")
+    await anna.config.set("meaning", str(tmp_path))
+    await until_alert(anna, f"has no {CONFIG}")
+    assert rows(anna, "SELECT vectors FROM embedding") == vectors
+
+    shutil.copy(english_model() / WEIGHTS, folder)
+    (folder / LENGTH).write_text('{"max_seq_length": 12}', encoding="utf-8")
+    await anna.config.set("meaning", str(folder))
+    await until_embedded(anna, 1)
+    assert rows(anna, "SELECT vectors FROM embedding").isdisjoint(vectors)
+    assert await found(anna, DAYS_OFF) == ["Vacation"]
+
+
+@needs_model
+@pytest.mark.parametrize(
+    "event", ["kill", *(pytest.param(one, marks=pytest.mark.long) for one in ("restore", "repair"))]
+)
+def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Path, event: str) -> None:
+    node = Node("Anna", tmp_path)
+    with running(node):
+        vacation = node.publish(VACATION, "--to", "private")
+        assert "config set meaning english (downloads 91" in node.run("query", DAYS_OFF).stderr
+        assert node.run("config", "set", "meaning", "english").returncode == 0
+        node.publish(OFFICE)
+        if event == "restore":
+            node.pkn("backup", str(tmp_path / "backup"))
+        if event == "kill":
+            node.kill()
+        else:
+            node.stop()
+            damage(node, "embedding")
+            try:
+                node.pkn(event, *([str(tmp_path / "backup")] if event == "restore" else []), "--yes")
+            finally:
+                node.run("down")
+        node.start()
+        wait_for("the vectors", lambda: node.pkn("status")["meaning"]["done"] == 2)
+        shown = " ".join(node.run("query", DAYS_OFF, "--explain").stdout.split())
+        assert "found by meaning" in shown and "words 0 + meaning" in shown
+        for private in (False, True):
+            tools = server(node.control, Allowed(private=private))
+            for tool, name in (("search", "question"), ("who_knows", "subject")):
+                assert ("Vacation" in str(asyncio.run(tools.call_tool(tool, {name: DAYS_OFF})))) == private
+        [(vector,)] = node.asked_of_disk("SELECT vectors FROM embedding ORDER BY doc LIMIT 1")
+        assert node.files_with(vector[:32])
+        node.pkn("retract", vacation, "--yes")
+        # A repair and a restore keep the files that they replace.
+        assert event != "kill" or node.files_with(vector[:32]) == []
+
+
+@needs_model
+@pytest.mark.long
+async def test_a_full_disk_pauses_embedding_and_not_search(anna: Inside) -> None:
+    await published(anna, VACATION)
+    await anna.config.set("meaning", "english")
+    await until_embedded(anna, 1)
+    await anna.env.store.write(lambda db: db.execute("CREATE TABLE ballast AS SELECT zeroblob(?)", (2**26,)))
+    await anna.config.set("max_disk", str(2**26))
+    await published(anna, "# Holidays\n\nStaff get 25 days off.")
+    await until_alert(anna, "max_disk")
+    assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
+    await anna.config.unset("max_disk")
+    await until_embedded(anna, 2)
+
+
+@needs_model
+def test_any_text_gets_vectors_whatever_shares_its_request() -> None:
+    chance = random.Random(1)
+    odd = ["", "\0", "\ud800", "\u200b\u0301", "[SEP]", "x" * 8000, "休" * 900]
+    odd += ["".join(chr(chance.randrange(0x3000)) for _ in range(40)) for _ in range(20)]
+    embedder = Embedder(english_model(), fingerprint(english_model()))
+    with closing(embedder.worker):
+        *_, among = embedder.embed([*([text] * 3 for text in odd), ["", DAYS_OFF]])
+        [alone] = embedder.embed([["", DAYS_OFF]])
+    assert alone.vector @ among.vector > 0.9999
+
+
+@given(
+    st.lists(st.sampled_from(["word ", ". ", "\n", "\n# ", "\n- ", "。", "x" * 150]), max_size=80).map(
+        "".join
+    )
+)
+def test_sentences_lose_nothing_of_a_text(text: str) -> None:
+    sentences = list(sentences_in(text, str))
+    assert "".join(one.text for one in sentences).replace(" ", "") == "".join(text.split())
+    assert all(" ".join(text[one.start :].split()).startswith(one.text) for one in sentences)
+
+
+class Hub(BaseHTTPRequestHandler):
+    """A server that has other bytes for each file. It also answers as a proxy."""
+
+    server: Any
+
+    def do_HEAD(self) -> None:
+        self.server.asked.append((self.path, str(self.headers)))
+        self.send_response(self.server.status)
+        self.send_header("X-Repo-Commit", PUBLISHED["english"].revision)
+        self.send_header("ETag", '"1"')
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+
+    def do_GET(self) -> None:
+        self.do_HEAD()
+        self.wfile.write(self.server.body)
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture
+def hub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    made: Any = HTTPServer(("127.0.0.1", 0), Hub)
+    made.asked, made.status, made.body, made.address = [], 200, b"{}", f"http://127.0.0.1:{made.server_port}"
+    settings = {"HF_ENDPOINT": made.address, "HF_HUB_CACHE": tmp_path / "hub", "HF_TOKEN": "hf_mine"}
+    for name, value in {**settings, "no_proxy": "", "HF_HUB_OFFLINE": 0}.items():
+        monkeypatch.setenv(name, str(value))
+    threading.Thread(target=made.serve_forever, args=(0.02,)).start()
+    with made:
+        yield made
+        made.shutdown()
+
+
+def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: Any) -> None:
+    download = Download(hub.address)
+    with pytest.raises(ModelError, match="not the file that its makers published"):
+        download.folder_of("english")
+    assert download.received
+    # Only a proxy is sent whole addresses.
+    assert all(path.startswith("http://") and "hf_mine" not in head for path, head in hub.asked)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("told", ["broke off", "status 403", "not reachable"])
+async def test_a_failed_download_is_one_line_and_words_go_on(anna: Inside, hub: Any, told: str) -> None:
+    hub.body, hub.status = b"", 403 if "403" in told else 200
+    if told == "not reachable":
+        hub.shutdown()
+        hub.server_close()
+    await published(anna, VACATION)
+    await anna.config.set("proxy", "off")
+    await anna.config.set("meaning", "english")
+    await until_alert(anna, told)
+    result = await ask(anna, "paid leave")
+    assert result.hits and told in result.meaning_problem
