@@ -91,7 +91,6 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
         audience=field(fields, "to") or None,
         fetch=not field(fields, "offline"),
         widen=bool(field(fields, "widen")),
-        folder=field(fields, "into") or None,
     )
     return {"kept": await face.services.items.publish(wanted)}
 
@@ -169,6 +168,7 @@ async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
         field(fields, "to") or None,
         pages={"page": True, "note": False}.get(field(fields, "kind")),
         widen=bool(field(fields, "widen")),
+        folder=field(fields, "into") or None,
         folder_names={"yes": True, "no": False}.get(field(fields, "names")),
     )
     return {"followed": await _summary(face.services.folders.follow(wanted))}

@@ -49,3 +49,10 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
         status, page = await browser.send(address, text="Odd", to="team", folder="../x")
         assert status == 422
         assert "cannot be a folder" in page
+
+
+async def test_a_folder_is_followed_into_a_folder_of_the_tree(browser, tmp_path):
+    form = {"path": str(write(tmp_path / "book", FILES)), "into": "handbook"}
+    assert "Readers will see the names" in (await browser.send("/folders", do="plan", **form))[1]
+    await browser.send("/folders", do="follow", **form)
+    assert "All about staff." in (await browser.get("/folder?path=/handbook/hr"))[1]
