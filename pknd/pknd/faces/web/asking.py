@@ -35,7 +35,9 @@ async def _question(request: web.Request) -> web.StreamResponse:
     words = " ".join(_WORD.findall(_MENTION.sub("", request.query.get("q", "").lower()))[:_WORDS])
     if not any(map(str.isalnum, words)):
         return web.Response(content_type="text/html")
-    result = await final_result(services.query.query(QueryRequest(words, limit=_TEXTS, scope=Scope.LOCAL, words_only=True)))
+    result = await final_result(
+        services.query.query(QueryRequest(words, limit=_TEXTS, scope=Scope.LOCAL, words_only=True))
+    )
     experts = (await services.discovering.who(WhoRequest(words))).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
     return face.page(

@@ -392,5 +392,6 @@ class Queries:
             meaning_may_help=final
             and self._meaning.is_off
             and found.statistics.documents > 0
+            and not shown.meant
             and is_poor(found.query, shown.hits),
         )

@@ -40,7 +40,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         web=True,
         feed_hours=4.0,
         feed_days=30.0,
-        meaning="off",
+        meaning="english",
         proxy="http://proxy.example:3128",
         intranet=("firm.example", "lab.example"),
         rank_distance_2=0.9,
