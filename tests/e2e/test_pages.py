@@ -54,6 +54,9 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
         connect(ann, ben, cat)
         wait_for_all(nodes, "see three versions", lambda node: len(heads(node, item)) == 3)
         assert len(ann.pkn("show", item)["shown"]) == 3
+        ann.pkn("export", "markdown", str(tmp_path / "out"))
+        [exported] = (tmp_path / "out").glob("*.md")
+        assert all(new in exported.read_text() for _, new in CHANGES)
         assert "pkn merge" in ann.run("history", item).stderr
 
         merged = cat.pkn("merge", item)["published"]["id"]
@@ -74,3 +77,18 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
         assert ben.pkn("retract", item, "--yes")["versions"] == 1
         wait_for("Ann to hear it", lambda: len(ann.pkn("history", item)["versions"]) == 4)
         assert text(ann, item) == expected
+
+
+def test_a_refused_edit_becomes_a_suggestion_that_its_author_accepts(tmp_path: Path) -> None:
+    ann, ben = nodes = [Node(name, tmp_path) for name in ("Ann", "Ben")]
+    with running(*nodes):
+        ben.connect(ann)
+        trust_each_other(*nodes)
+        item, hotter = ann.publish(PAGE), PAGE.replace("230", "240")
+        wait_for("the note", lambda: ben.titles("sourdough") != [])
+        assert "--suggest" in ben.run("edit", item).stderr
+        sent = ben.pkn("edit", item, "-", "--suggest", text=hotter)["id"]
+        wait_for("the suggestion", lambda: "+Bake at 240" in ann.run("diff", sent).stdout)
+        assert ann.pkn("merge", sent, "--decline")["suggestion"]["state"] == "declined"
+        ann.pkn("merge", sent)
+        assert text(ann, item) == hotter and "with Ben" in ann.run("history", item).stdout

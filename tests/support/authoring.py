@@ -51,7 +51,7 @@ async def reaches(daemon: Daemon, written: Published) -> None:
     await until_so("the version", is_here, True)
 
 
-async def reads(daemon: Daemon, item: str, text: str) -> None:
+async def reads(daemon: Daemon, item: str, text: str | None) -> None:
     async def read() -> str | None:
         return (await seen(daemon, item)).text
 

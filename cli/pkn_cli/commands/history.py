@@ -11,7 +11,7 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.references import author_name, item_ref, version_ref
+from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.items import HISTORY
@@ -56,7 +56,8 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
                 version_ref(one.id, found.item, current=one.head),
                 f"{VERSION_MARK}{one.number}" if one.number else "",
                 moment(one.time),
-                author_name(one.author, one.author_name, claimed=one.author_claimed, own=one.own),
+                author_name(one.author, one.author_name, claimed=one.author_claimed, own=one.own)
+                + (f", with {name_of(by, own=by.own)}" if (by := one.suggested_by) else ""),
                 title_of(one.title),
                 size(one.size),
                 "current" if one.head else _HIDDEN.get(one.hidden or "", ""),

@@ -341,6 +341,7 @@ class Version:
     ref: str = ""
     number: int = 0
     hidden: str | None = None
+    suggested_by: Contributor | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -51,7 +51,7 @@ class NewsLine:
     """One line of news: it stands for `count` items, of which `item` is the newest. `changed`: the item is a
     later version of one that is no longer news. `watches` are the saved questions that it matches; of several
     matches the one that they share. `heads` is how many current versions the item has: two after two people
-    wrote at once.
+    wrote at once, unless these read as one text.
 
     Of a `comment` and of what was `shared` the item is the one that it is about, as it is now. `remark` says
     what was said: comment, answer, reply (to a comment of the user's), rating or share; later releases may

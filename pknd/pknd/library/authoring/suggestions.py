@@ -5,12 +5,12 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, Patch, patch_of
 from pkn_protocol.text.patches import hunks_of
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.remarks import own_remarks
 
@@ -47,12 +47,22 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     """Find the owner's reply to each suggestion. An acceptance counts before a refusal."""
     owner = owner_of(db, item)
-    replies = [] if owner is None else own_remarks(db, item, "comment", AuthorId(owner))
+    replies = [] if owner is None else own_remarks(db, item, "comment", owner)
     return {
         one.record.body.about: one.record
         for mark in (DECLINED, ACCEPTED)
         for one in replies
         if isinstance(one.record.body, Comment) and one.record.body.mark == mark
+    }
+
+
+def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
+    """Find the suggestion that each version came from."""
+    return {
+        version: held.record
+        for cid, reply in decisions_on(db, item).items()
+        if isinstance(reply.body, Comment) and (held := get(db, cid)) is not None
+        for version in reply.body.base
     }
 
 

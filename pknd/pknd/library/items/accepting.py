@@ -86,7 +86,9 @@ class Accepting:
             else:
                 check_marks(text, [now.text])
             published = await self._publish(one, now, text, request.title)
-            await self._reply(one, now.versions[0], ACCEPTED, (parse_cid(published.id),))
+            await self._reply(
+                one, now.versions[0], ACCEPTED, () if published.unchanged else (parse_cid(published.id),)
+            )
             return Merged(cid_text(item), merged, published=published, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
-from pkn_protocol.control.items import History, Version
+from pkn_protocol.control.items import Contributor, History, Version
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.library.authoring.references import version_numbers
+from pknd.library.authoring.suggestions import accepted_by_version
+from pknd.library.items.remarks import writer_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, versions
 
@@ -19,7 +22,14 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
     found = versions(db, item)
     numbers = version_numbers(found, item)
     found.sort(key=lambda one: numbers[one.record.id], reverse=True)
-    shapes = (version_of(one, numbers[one.record.id], view) for one in found)
+    writers = {
+        version: Contributor(*writer_of(db, view, comment), own=comment.author == view.me)
+        for version, comment in accepted_by_version(db, item).items()
+    }
+    shapes = (
+        replace(version_of(one, numbers[one.record.id], view), suggested_by=writers.get(one.record.id))
+        for one in found
+    )
     return History(cid_text(item), tuple(shapes))
 
 

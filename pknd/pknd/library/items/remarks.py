@@ -34,7 +34,7 @@ def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
     return did_key(author), name, claimed
 
 
-def _writer_of(db: sqlite3.Connection, view: PeopleView, remark: model.Record) -> tuple[str, str, bool]:
+def writer_of(db: sqlite3.Connection, view: PeopleView, remark: model.Record) -> tuple[str, str, bool]:
     """As `named`; of somebody who is not known here, the name that came with the remarks that others pass on.
 
     Only sealed remarks are passed on.
@@ -60,7 +60,7 @@ def comments_of(
         newest[held.record.author, name] = held.record
         names |= dict.fromkeys((held.record.id, *held.record.replaces), name)
     written = times_of(db, [name for (_, name), record in newest.items() if record.id != name])
-    called = {record.author: _writer_of(db, view, record) for record in newest.values()}
+    called = {record.author: writer_of(db, view, record) for record in newest.values()}
     dropped = dropped_versions(db, comments[0].record.item_id) if comments else set()
     shown = []
     for (author, name), record in newest.items():

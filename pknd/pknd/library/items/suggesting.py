@@ -8,7 +8,7 @@ from os.path import commonprefix
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
-from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.suggestions import HEADING, Patch, pack_patch
@@ -48,7 +48,7 @@ async def suggest(
         DomainError: the item is the user's or no text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, held.record.item_id
-    owner = AuthorId(await store.read(lambda db: owner_of(db, item)) or held.record.author)
+    owner = await store.read(lambda db: owner_of(db, item) or held.record.author)
     if owner == view.me:
         raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
     _check_request(request)

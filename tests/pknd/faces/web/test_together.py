@@ -52,6 +52,12 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
         await anns.send(f"/items/{note}/merge", suggestion=(await seen(ann, note)).comments[0].id)
         await reads(ben, note, changed)
 
+        async def status_of_editor() -> int:
+            return (await bens.get(f"/items/{page}/edit"))[0]
+
+        await ann.social.circles.remove("team", CircleRequest(("Ben",)))
+        await until_so("the refusal", status_of_editor, 403)
+
 
 async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> None:
     folder = write(tmp_path / "book", {"rye.md": TEXT})

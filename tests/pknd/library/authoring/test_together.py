@@ -70,6 +70,8 @@ async def test_the_author_decides_on_suggestions_after_the_text_has_moved_on(tmp
         await reads(ben, note.id, BOTH)
         shown = await seen(ann, note.id)
         assert [one.author_name for one in shown.contributors] == ["Ann", "Ben"] and shown.hidden_comments
+        newest = (await ann.library.items.history(note.id)).versions[0]
+        assert newest.suggested_by is not None and newest.suggested_by.author_name == "Ben"
         await ann.library.pages.merge(clash.id, MergeRequest(found.merged, TEXT), timeout_s=5)
         await has_states(ben, note.id, "accepted", "accepted")
 

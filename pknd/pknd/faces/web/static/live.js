@@ -77,7 +77,7 @@ if (followed) {
   const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
     typedIn(part) ||
-    part.querySelector("details[open]:not(.callout), :focus-visible, [aria-busy]") ||
+    part.querySelector("details[open]:not(.callout, .suggestion), :focus-visible, [aria-busy]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   const take = (page) => {
     clearTimeout(waiting);
