@@ -18,6 +18,7 @@ from hypothesis import HealthCheck, settings
 
 from pkn_system import system
 from tests.support.forking import Forks
+from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 
@@ -61,6 +62,10 @@ def _lacks(what: str) -> str | None:
         from tests.support.models import why_no_model
 
         return why_no_model()
+    if what == "posix":
+        return "it uses modes, signals, links or names that Windows lacks" if os.name == "nt" else None
+    if what == "wine":
+        return None if wine.is_ready() else "make test-windows sets up Wine"
     if what == "root":
         return None if system.user_id() == 0 else "it needs root"
     if what == "namespaces":

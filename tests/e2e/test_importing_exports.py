@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from pkn_system import system
 from tests.support import foreign_exports as made
 from tests.support.harness import Node, running
 
@@ -217,7 +218,7 @@ def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
         assert "is still for" not in anna.run("import", str(tmp_path / "files"), "--yes").stderr
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root opens every folder")
+@pytest.mark.skipif(system.user_id() == 0, reason="root opens every folder")
 def test_a_file_in_a_closed_folder_is_not_called_missing(ann: Node, tmp_path: Path) -> None:
     (tmp_path / "closed").mkdir(mode=0)
     for command in ("import", "publish"):

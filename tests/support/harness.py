@@ -19,6 +19,7 @@ from pkn_client.client import Client
 from pkn_protocol.control.people import PEERS
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import parse_did_key
+from pkn_system import system
 from pknd.social.people.recovery_writer import is_written
 from tests.support.forking import ForkedProcess, Forks
 
@@ -49,7 +50,6 @@ class Node:
         self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
         self.network_namespace: str | None = None
         self.forks = Forks.current
-        self.python: tuple[str, ...] = (sys.executable,)
         self.command: tuple[str, ...] = (str(PKN),)
 
     @property
@@ -74,12 +74,13 @@ class Node:
                 self.process = self.forks.daemon(arguments, self.environment, log, self.network_namespace)
                 return
             prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
-            self.process = subprocess.Popen(
-                [*prefix, *self.python, "-m", "pknd", *arguments],
-                stderr=log,
-                stdout=log,
-                env=self.environment,
-            )
+            command = [*prefix, sys.executable, "-m", "pknd", *arguments]
+            if sys.platform == "win32":
+                self.process = system.start_apart(
+                    command, stderr=log, stdout=log, environment=self.environment
+                )
+            else:
+                self.process = subprocess.Popen(command, stderr=log, stdout=log, env=self.environment)
 
     def answers(self) -> bool:
         if self.process is not None and self.process.poll() is not None:
@@ -172,7 +173,9 @@ class Node:
 
     def files_with(self, words: bytes) -> list[str]:
         """The files of the home that hold some bytes."""
-        return [path.name for path in self.home.rglob("*") if path.is_file() and words in path.read_bytes()]
+        # The index of the log has only numbers, and Windows lets nobody read its locked bytes.
+        files = (path for path in self.home.rglob("*") if path.name != "pkn.db-shm")
+        return [path.name for path in files if path.is_file() and words in path.read_bytes()]
 
     def asked_of_disk(self, statement: str, *values: object) -> list[tuple[Any, ...]]:
         """What the database says; the daemon, running or not, has nothing to do with it."""
@@ -192,7 +195,7 @@ class Node:
         return written and own <= set(friend.asked_of_disk(statement, author))
 
     def _reader(self) -> sqlite3.Connection:
-        return sqlite3.connect(f"file:{self.home / 'pkn.db'}?mode=ro", uri=True)
+        return sqlite3.connect(f"{(self.home / 'pkn.db').absolute().as_uri()}?mode=ro", uri=True)
 
     def events(self, name: str) -> list[str]:
         """The lines of the log with an event."""

@@ -41,6 +41,10 @@ class WindowsProcesses(Processes):
 
         if environment is not None:
             environment = {**{name: os.environ.get(name, "") for name in _NEEDED_VARIABLES}, **environment}
+        if command[0] == sys.executable and sys.prefix != sys.base_prefix:
+            # A virtual environment's python.exe only starts the real one, which an early kill would miss.
+            command = [getattr(sys, "_base_executable", sys.executable), *command[1:]]
+            environment = {**(environment or os.environ), "__PYVENV_LAUNCHER__": sys.executable}
         root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
         start: Callable[..., Popen[Any]] = partial(
             subprocess.Popen, command, cwd=root, env=environment, **streams

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import resource
 import shutil
 import sqlite3
 import subprocess
@@ -197,6 +196,7 @@ def test_a_volume_that_is_full_at_the_end_leaves_the_home_as_it_was(
 ) -> None:
     middle(home / "pkn.db")
     before = contents(home)
+    resource = pytest.importorskip("resource")
     fill, (soft, hard) = module._fill, resource.getrlimit(resource.RLIMIT_FSIZE)
 
     def fill_up(*given: Any) -> None:

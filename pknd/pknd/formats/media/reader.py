@@ -17,6 +17,8 @@ Read = Callable[[int, int], bytes]
 """Reads so many bytes from a place on, fewer at the end."""
 IDLE_SECONDS = 30
 """An import asks again within this; a process that waits costs 60 MB."""
+_START_SECONDS = 60
+"""A virus scanner reads each library when it is first loaded."""
 _GRACE_SECONDS = 5
 """For a process to begin, and for one that has switched off its own alarm."""
 _MOST_FAILURES = 5
@@ -38,7 +40,11 @@ class MediaReader:
 
     def __init__(self, formats: str = "media") -> None:
         self._worker = Worker(
-            "pknd.formats.media.process", formats, seconds=SECONDS + _GRACE_SECONDS, idle_seconds=IDLE_SECONDS
+            "pknd.formats.media.process",
+            formats,
+            seconds=SECONDS + _GRACE_SECONDS,
+            start_seconds=_START_SECONDS,
+            idle_seconds=IDLE_SECONDS,
         )
 
     @property

@@ -300,7 +300,7 @@ SETTINGS: dict[str, SettingRule] = {
         _folder,
         "no nightly backups",
         "the whole path of a folder",
-        'backup_folder = "/media/ada/backups"',
+        'backup_folder = "~/Nextcloud/backups"',
         "Folder for a nightly backup. The last 7 are kept.",
         open_ended=True,
     ),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import resource
 import signal
 from datetime import datetime
 from pathlib import Path
@@ -64,6 +63,7 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
     before = sorted(folder.iterdir(), key=lambda path: path.stat().st_size)
     assert len(before) == KEPT + 1
     # No room for another one.
+    resource = pytest.importorskip("resource")
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     heard = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     resource.setrlimit(resource.RLIMIT_FSIZE, (before[-1].stat().st_size - 100, hard))

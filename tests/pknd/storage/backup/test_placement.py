@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_system import system
 from pknd.storage.backup.placement import UNPACKED_NAME, finish_placing, put_home_in_place
 from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_prefix
 from tests.support.people import NOW
@@ -32,21 +33,21 @@ def read(folder: Path) -> dict[str, str]:
 
 
 def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    rename = Path.replace
+    rename = system.rename
     for last in range(20):
         home = tmp_path / str(last)
         write(home, OLD)
         write(home / UNPACKED_NAME, NEW)
         done = 0
 
-        def step(path: Path, target: Path, last: int = last) -> Path:
+        def step(path: Path, target: Path, last: int = last) -> None:
             nonlocal done
             if done == last:
                 raise Killed
             done += 1
-            return rename(path, target)
+            rename(path, target)
 
-        monkeypatch.setattr(Path, "replace", step)
+        monkeypatch.setattr(system, "rename", step)
         try:
             put_home_in_place(home, now=NOW)
             killed = False

@@ -36,7 +36,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         keep_metadata=True,
         lang="de",
         max_disk=10 * 2**30,
-        backup_folder="/media/ada/backups",
+        backup_folder=str(Path.home() / "Nextcloud" / "backups"),
         web=True,
         feed_hours=4.0,
         feed_days=30.0,

@@ -6,7 +6,7 @@ import errno
 import hashlib
 import os
 import sqlite3
-from pathlib import Path, PosixPath
+from pathlib import Path
 
 import pytest
 
@@ -378,7 +378,7 @@ class BadSector(BlockFiles):
         return _Unreadable(super().path(cid))
 
 
-class _Unreadable(PosixPath):
+class _Unreadable(type(Path())):  # type: ignore[misc]
     def read_bytes(self) -> bytes:
         raise OSError(errno.EIO, "Input/output error", str(self))
 

@@ -115,8 +115,7 @@ class BlockFiles:
     def read(self, cid: Cid) -> bytes | None:
         """Read a block's file, or return None if it is missing or unreadable."""
         try:
-            with open(self.path(cid), "rb", buffering=0, opener=system.open_descriptor) as file:
-                return file.readall()
+            return self.path(cid).read_bytes()
         except FileNotFoundError:
             return None
         except OSError as error:
