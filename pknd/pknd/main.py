@@ -171,6 +171,7 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="neither announce this daemon on the local network nor look for others",
     )
+    parser.add_argument("--web", action="store_true", help="serve the page, which asks for a missing name")
     parser.add_argument("--log-level", choices=[level.value for level in LogLevel])
     parser.add_argument(
         "--log-format", choices=[form.value for form in LogFormat], default=LogFormat.LOGFMT.value
@@ -185,6 +186,8 @@ def _parser() -> argparse.ArgumentParser:
 def _settings(given: argparse.Namespace) -> dict[str, str]:
     """Collect the settings that the command line gives for this run."""
     texts = {"name": given.name, "listen": given.listen, "log_level": given.log_level}
+    if given.web:
+        texts["web"] = "true"
     if given.no_mdns:
         texts["mdns"] = "false"
     return {key: text for key, text in texts.items() if text is not None}

@@ -30,6 +30,7 @@ class Inside:
         self.name = name
         self.folder = folder / name.lower()
         self.offset = 0
+        self.settings = {"name": name}
         self.listen = "127.0.0.1:0"
         self.checked_bytes = ALWAYS_CHECKED_BYTES
         self.daemon: Daemon
@@ -42,7 +43,7 @@ class Inside:
     @asynccontextmanager
     async def running(self) -> AsyncIterator[Daemon]:
         home = open_home(self.folder)
-        settings = {"name": self.name, "listen": self.listen, "mdns": "false"}
+        settings = {**self.settings, "listen": self.listen, "mdns": "false"}
         self.config = config = ConfigFile(home.config, settings)
         keys, _ = open_keys(home.keys, random_bytes=os.urandom)
         store = Store.open(home.folder, checked_bytes=self.checked_bytes)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from pkn_cli.browser import open_page
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -18,13 +19,13 @@ from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import INVITATIONS
-from pkn_protocol.control.status import IDENTITY, STATUS, Status
+from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, STATUS, Status
 
 
 @command(
     "up",
     prints="your name, the address of your daemon, and what to do next.",
-    examples=["pkn up --name Ada", "pkn up --join INVITATION", "pkn up --recover"],
+    examples=["pkn up --name Ada", "pkn up --web", "pkn up --join INVITATION", "pkn up --recover"],
 )
 @click.option("--name", metavar="NAME", help="Name that others see; the first start asks for it.")
 @click.option(
@@ -43,6 +44,7 @@ from pkn_protocol.control.status import IDENTITY, STATUS, Status
     metavar="INVITATION",
     help="Become a further machine of yours; - reads standard input.",
 )
+@click.option("--web", is_flag=True, help="Open your page in the browser; the first visit asks your name.")
 def up(
     app: App,
     name: str | None,
@@ -51,6 +53,7 @@ def up(
     recover: bool,
     new_key: bool,
     invitation: str | None,
+    web: bool,
 ) -> None:
     """Start your daemon in the background.
 
@@ -71,6 +74,14 @@ def up(
             click.get_current_context(),
         )
     options = _options(name, listen, no_mdns)
+    if name is None and invitation is None and not (recover or new_key) and _is_new(app.home) and web:
+        options.append("--web")
+    _start(app, options, recover=recover, new_key=new_key, invitation=invitation)
+    if web and not app.json:
+        open_page(app.client.call(OPEN_BROWSER).url or "")
+
+
+def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invitation: str | None) -> None:
     if new_key:
         recover, options = True, [*options, "--new-key"]
     try:
@@ -101,7 +112,7 @@ def up(
     if invitation is not None:
         _join(app, options, sys.stdin.read() if invitation == "-" else invitation)
         return
-    if name is None and _is_new(app.home):
+    if not {"--name", "--web"} & set(options) and _is_new(app.home):
         options += ["--name", _asked_name(app)]
     with StatusLine("pknd is starting", enabled=not app.json):
         status, ours = start_daemon(app, options)
@@ -205,6 +216,8 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     app.say(f"pknd {state} on {harmless(', '.join(about.listen)) or 'no address'}")
     if joined:
         app.say(f"Next: {app.typed('status')} shows what has come, {app.typed('device list')} your machines")
+    elif not about.name and about.recovered is None:
+        app.say(f"Next: type your name into your page, which {app.typed('web')} opens")
     elif about.items == 0:
         app.say(f"Next: {app.typed('publish FILE')} adds an item, {app.typed('peers')} shows who is near")
     else:

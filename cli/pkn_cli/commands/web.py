@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli.browser import open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
@@ -26,15 +27,10 @@ def web(app: App, off: str | None, no_browser: bool) -> None:
     address = app.answer(CLOSE_BROWSER if off else OPEN_BROWSER).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
-    elif no_browser or not _opened(address):
+    elif no_browser:
         click.echo(address)
-
-
-def _opened(address: str) -> bool:
-    """Open the address; return whether a browser was found."""
-    import webbrowser
-
-    return webbrowser.open(address)
+    else:
+        open_page(address)
 
 
 COMMAND = web

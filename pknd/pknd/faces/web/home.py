@@ -35,6 +35,8 @@ def routes() -> list[web.RouteDef]:
 async def _home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
+    if await services.identity.awaits_name():
+        return go_to("/welcome")
     near, news, mine, questions, watches = await asyncio.gather(
         face.near(),
         services.news.news(limit=_NEWS_LINES, bundled=True),

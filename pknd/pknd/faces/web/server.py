@@ -40,6 +40,7 @@ from pknd.faces.web import (
     suggestions,
     verdicts,
     versions,
+    welcome,
     writing,
 )
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
@@ -88,6 +89,7 @@ def application(face: Face, acts: Acts) -> web.Application:
     made.on_response_prepare.append(_with_headers)
     faces = (
         home,
+        welcome,
         inbox,
         asking,
         verdicts,

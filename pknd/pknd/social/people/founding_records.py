@@ -16,7 +16,7 @@ from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.pause import RECOVERY, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.people import device_block, device_record
 from pknd.storage.store.social.recovery import (
     OWN_STATE,
@@ -25,8 +25,13 @@ from pknd.storage.store.social.recovery import (
     recovery_progress,
 )
 
+NAMED_IN_PAGE = "web:asks-name"
+"""Set in a home that began without a name. It has no profile until the user gives one."""
 
-def founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
+
+def founding_records(
+    db: sqlite3.Connection, env: Environment, name: str | None, *, page_asks: bool = False
+) -> list[Record]:
     """Write the `device` record and the profile if they are missing or the name has changed.
 
     A home whose keys are older than its database gets its name, and all else, from friends. Returns the
@@ -51,11 +56,9 @@ def founding_records(db: sqlite3.Connection, env: Environment, name: str | None)
     held = current(db, keys.author, "profile")
     known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
     if name is None and known is None and recovery_progress(db) is None:
-        raise DomainError(
-            ErrorCode.BAD_REQUEST,
-            "no name is set yet",
-            NextStep(Step.CHOOSE_NAME),
-        )
+        if not (page_asks or get_setting(db, NAMED_IN_PAGE)):
+            raise DomainError(ErrorCode.BAD_REQUEST, "no name is set yet", NextStep(Step.CHOOSE_NAME))
+        put_setting(db, NAMED_IN_PAGE, b"1")
     if name is not None and name != known:
         description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""
         record = sign_record(

@@ -11,6 +11,7 @@ from pkn_protocol.control.status import Identity as IdentityShape
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Profile
 from pknd.base.errors import DomainError
+from pknd.social.people.founding_records import NAMED_IN_PAGE
 from pknd.social.people.record_writer import RecordWriter
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -18,6 +19,7 @@ from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
 from pknd.storage.keys.words import fingerprint, recovery_words
 from pknd.storage.keys.words_shown import are_words_unseen, note_words_shown
 from pknd.storage.store.records.lookup import current
+from pknd.storage.store.settings import get_setting
 
 
 class Identity:
@@ -38,6 +40,12 @@ class Identity:
             fingerprint=fingerprint(author),
             author_secret_on_disk=await self.secret_on_disk(),
         )
+
+    async def awaits_name(self) -> bool:
+        """Tell whether the page has to ask for a name. A recovered home gets its name from friends."""
+        if self._people.view.names.get(self._env.keys.author):
+            return False
+        return await self._env.store.read(lambda db: get_setting(db, NAMED_IN_PAGE)) is not None
 
     async def secret_on_disk(self) -> bool:
         return await asyncio.to_thread(read_author_seed, self._folder) is not None

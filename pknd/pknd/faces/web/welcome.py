@@ -1,0 +1,74 @@
+"""The first visit, which asks for a name and a team's link."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import JoinRequest
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.login import run_service
+from pknd.faces.web.trees import TreeView
+
+_FRONT_PAGE_SECONDS = 6.0
+"""A team without a front page keeps its newcomers waiting so long."""
+_PAUSE_SECONDS = 0.1
+_UNREACHED = "Nobody who can let you in is within reach. pkn goes on trying until the link expires."
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/welcome", _ask), web.post("/welcome", _begin)]
+
+
+async def _ask(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    if not await face.services.identity.awaits_name():
+        return go_to("/")
+    return face.page(request, "welcome.html", typed={"login": "on"})
+
+
+async def _begin(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    typed = {name: field(fields, name).strip() for name in ("name", "link", "login")}
+    try:
+        if not typed["name"]:
+            raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
+        # First, because the team lists a newcomer by the name that they have when they join.
+        await face.services.config.set("name", typed["name"])
+        address, warnings = await _join(face, typed["link"]) if typed["link"] else ("/", [])
+    except DomainError as error:
+        return face.page(request, "welcome.html", status=422, typed=typed, trouble=error)
+    if typed["login"]:
+        try:
+            await run_service((await face.services.status.status()).home, "install")
+        except DomainError as error:
+            warnings.append(error.message)
+    return face.saved(request, address, warnings)
+
+
+async def _join(face: Face, link: str) -> tuple[str, list[str]]:
+    """Accept an invitation. Return the address to go to, and warnings to show there."""
+    joining = await face.services.joins.join(JoinRequest(link))
+    if joining.person is not None and joining.circle is None:
+        return f"/people/{joining.person.id}", []
+    if joining.circle is None:
+        return "/people", [_UNREACHED]
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_FRONT_PAGE_SECONDS):
+            while not await _has_front_page(face, joining.circle.name):  # noqa: ASYNC110 - no event tells it
+                await asyncio.sleep(_PAUSE_SECONDS)
+    return "/circle?" + urlencode({"name": joining.circle.name}), []
+
+
+async def _has_front_page(face: Face, circle: str) -> bool:
+    view = TreeView(
+        await face.services.collections.branch(TreeRequest(circle, limit=1)), await face.speakers()
+    )
+    return any(entry.is_front for entry in view.folder.entries)

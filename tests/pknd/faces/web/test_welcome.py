@@ -1,0 +1,38 @@
+"""A first visit gives the name, and joins a team."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest
+from tests.support.inside import Inside
+from tests.support.page import browser_of, published
+
+
+async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path):
+    anna, new = Inside("Anna", tmp_path), Inside("new", tmp_path)
+    new.settings = {"web": "true"}
+    async with new.running():
+        pass
+    # The question outlasts a restart.
+    new.settings = {}
+    async with anna.running(), new.running(), browser_of(new.daemon) as browser:
+        await anna.daemon.social.circles.new("aero", CircleRequest())
+        await published(anna, "# Home\n\nWind tunnels are booked here.", "aero")
+        link = (await anna.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+        assert "Welcome to pkn" in (await browser.get("/"))[1]
+        assert (await browser.send("/welcome", name=" ", link=link))[0] == 422
+        assert (await new.daemon.library.identity.identity()).name == ""
+
+        status, page = await browser.send("/welcome", name="Bruno", link=link[:-3])
+        assert status == 422 and 'value="Bruno"' in page and link[:-3] in page
+        status, page = await browser.send("/welcome", name="Bruno", link=f" {link}\n")
+        assert status == 200 and 'class="front"' in page and "Wind tunnels are booked here." in page
+        assert [one.name for one in (await anna.daemon.social.circles.circle("aero")).members] == ["Bruno"]
+        assert "Welcome to pkn" not in (await browser.get("/welcome"))[1]
+
+
+async def test_the_link_is_optional(tmp_path):
+    new = Inside("new", tmp_path)
+    new.settings = {"web": "true"}
+    async with new.running(), browser_of(new.daemon) as browser:
+        assert "Hello, Zoë." in (await browser.send("/welcome", name="Zoë"))[1]
