@@ -85,6 +85,11 @@ def secret_file(path: str, name: str) -> str | None:
     return _by_name(name) or _by_content(path, name)
 
 
+def secret_copy(name: str, data: bytes) -> str | None:
+    """Say why a file that is stored already is secret."""
+    return _by_name(name) or secret_content(name, data[:HEAD_BYTES], lambda: data)
+
+
 def _by_content(path: str, name: str) -> str | None:
     """Say why a file is secret by its content alone, of which mostly the beginning is read; blocking."""
     try:

@@ -20,6 +20,7 @@ from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, folder_key
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.moves import earlier_items, has_head, moved_to
 from pknd.storage.store.records.owners import owner_of
 
 _MOST_LOOKUPS = 2000
@@ -34,8 +35,10 @@ _FILE = re.compile(
 _NAMESAKES = (
     "SELECT item, author, coalesce(audience, 'public'), head, is_file, folder, name"  # noqa: S608
     f" FROM {NAMED} WHERE name = :name AND shown AND {NO_FEED_ENTRY}"
+    " AND instr(coalesce(folder, '/'), :above)"
     " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-    " AND (head OR EXISTS (SELECT 1 FROM record AS now WHERE now.item = record.item AND +now.head))"
+    " AND (head OR EXISTS (SELECT 1 FROM record AS now WHERE now.item = record.item AND +now.head)"
+    " OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
     " AND (author IN (:author, :owner) OR audience = :circle"
     " OR audience IN (SELECT circle FROM circle_member WHERE person = :author AND present)"
     " OR :friends AND (author IN (SELECT author FROM person WHERE trust = 'trusted')"
@@ -110,7 +113,7 @@ class Titles:
             "friends": friends,
         }
         self._folders = folder_key(origin.folder).split("/")
-        self._namesakes: dict[str, list[Namesake]] = {}
+        self._namesakes: dict[tuple[str, str], list[Namesake]] = {}
         self._lookups = 0
 
     def find(self, href: str) -> Namesake | None:
@@ -127,17 +130,27 @@ class Titles:
         if self._lookups > _MOST_LOOKUPS:
             return None
         # A title may have a slash of its own.
-        found = (one for name in _endings(key) for one in self._named(name))
+        found = (one for name in _endings(key) for one in self._named(name, key.removesuffix(name)))
         return min((one for one in found if self._fits(one, key)), key=self._rank, default=None)
 
     def is_in_several_folders(self, name: str) -> bool:
         return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
 
-    def _named(self, name: str) -> list[Namesake]:
-        if name not in self._namesakes:
-            rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name})
-            self._namesakes[name] = [Namesake(*row) for row in rows]
-        return self._namesakes[name]
+    def _named(self, name: str, above: str = "") -> list[Namesake]:
+        """List the versions with a name, in folders that contain `above`: each folder may have a README."""
+        if (name, above) not in self._namesakes:
+            rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
+            found = (self._present(Namesake(*row)) for row in rows.fetchall())
+            self._namesakes[name, above] = list(filter(None, found))
+        return self._namesakes[name, above]
+
+    def _present(self, one: Namesake) -> Namesake | None:
+        """Lead an old name on to the item that took the place of its own."""
+        if one.is_current or has_head(self._db, one.item):
+            return one
+        head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
+        new = self._db.execute(head, (moved_to(self._db, one.item),)).fetchone()
+        return None if new is None else one._replace(item=new[0], audience=new[1])
 
     def _fits(self, one: Namesake, key: str) -> bool:
         if not key.startswith("/") or key == one.name:
@@ -166,11 +179,11 @@ class Titles:
 
 def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """List the texts that link to an item without its id, mostly because they were written before it."""
-    paths = db.execute(
+    names = (
         "SELECT DISTINCT coalesce(folder, '') || name FROM record CROSS JOIN item_name"
-        " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?",
-        (item, most),
+        " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?"
     )
+    paths = [row for one in (item, *earlier_items(db, item)) for row in db.execute(names, (one, most))]
     found: dict[Cid, Held] = {}
     for key in sorted({key for (path,) in paths for key in _endings(path)}):
         rows = db.execute(

@@ -28,10 +28,11 @@ from pknd.library.authoring.sources import file_of
 from pknd.library.authoring.stated_circles import with_circle
 from pknd.library.authoring.typed_folders import given_folder
 from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
-from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.moves import later_items, present_id
 from pknd.storage.store.records.owners import owner_of
@@ -125,11 +126,13 @@ def plan_move(
     }
     attachments = _attachments(db, item, set(linked.values()), now, people)
     along = {one.id for one in attachments}
+    # The others were found by name among the user's items, perhaps for a link that a colleague wrote.
+    stated = {cid for one in item.heads for cid in linked_ids(db, one.record)}
     targets: dict[str, bytes] = {}
     unreadable: dict[Cid, Held] = {}
     for href, cid in linked.items():
         targets[href] = ITSELF if cid == old else cid
-        if cid == old or cid in along or not is_wider:
+        if cid == old or cid in along or (cid in stated and not is_wider):
             continue
         if (target := current_version(db, cid)) is None:
             targets[href] = _by_name(href)
@@ -137,7 +140,7 @@ def plan_move(
             unreadable[cid] = target
             # An own draft may follow later. Of a circle's items the new readers get not even an id.
             is_own = owner_of(db, cid) == people.me and name_in(target.record.audience or "") is None
-            targets[href] = short_id(cid) if is_own else _by_name(href)
+            targets[href] = short_id(cid) if is_own and cid in stated else _by_name(href)
     # The names of a circle's folders are the circle's.
     path = None if is_wider and name_in(had) is not None else lasting_fields(db, old).path
     retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
@@ -189,7 +192,9 @@ def _attachments(
             or (one.is_standalone and not is_embedded)
         ):
             continue
-        stays = note.ending is Ending.STAYS or one.now is not None
+        # Private notes can show the shared one, and only that one can follow its file.
+        is_needed = one.now is not None and (one.is_standalone or one.audience != PRIVATE)
+        stays = note.ending is Ending.STAYS or is_needed
         if not stays or widens(one.audience, now, people):
             found.append(_moving(db, one.held, now, people, stays=stays))
     return found

@@ -55,7 +55,9 @@ def sentences(db: sqlite3.Connection, plan: MovePlan, people: PeopleView, now: i
     if (path := file_of(db, item.id)) is not None:
         yield f"its file {shown(path)} goes on updating {'the original' if is_copy else 'it'}"
         if not is_copy and not came_of_file(db, item.id, item.held.record.id):
-            yield "copy later edits into that file: its next change is not merged with them"
+            yield "with that file's next change the readers get all its text, also what edits have taken out"
+            if plan.kind is not ItemKind.PAGE or item.ending is not Ending.NOTICE:
+                yield "copy those edits into the file: its next change is not merged with them"
 
 
 def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str:
@@ -85,6 +87,8 @@ def _files(db: sqlite3.Connection, plan: MovePlan, people: PeopleView) -> Iterat
         yield f"attachments that go along: {_titles(along)}"
     if copied := [one.held for one in plan.attachments if one.ending is Ending.STAYS]:
         yield f"attachments that are copied, since they are still needed where they are: {_titles(copied)}"
+        if any(file_of(db, one.record.item_id) for one in copied):
+            yield "changes of their files will not reach the copies"
     moving = {one.id for one in plan.attachments}
     left = [
         one for one in attachments_of(db, plan.retracted, people) if one.held.record.item_id not in moving

@@ -28,7 +28,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.store import Store
 
 _MOST_COMPLETIONS = 10
-_MOST_COMMENTS = 200
+_MOST_COMMENTS, _MOST_COMMENT_LINKS = 200, 500
 """With links, on one item. Those of strangers come last."""
 _TYPED_CHARS = 200
 _UNFIT = re.compile(r"[\[\]|#\\`<*]")
@@ -100,7 +100,11 @@ class Linking:
 
         def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
             about, found = find_item(db, item.id).record, {}
+            left = _MOST_COMMENT_LINKS
             for one in comments[:_MOST_COMMENTS]:
+                if (number := one.text.count("[[") + one.text.count("bafyrei")) > left:
+                    continue
+                left -= number
                 targets, missing = comment_targets(db, about, parse_did_key(one.author), one.text)
                 found[one.id] = DraftLinks(*described_targets(db, targets), missing)
             return found

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.comments import without_comments
+from pknd.formats.capture.secret_files import secret_copy
 from pknd.library.authoring.drafts import notes_on
 from pknd.library.authoring.edit import origin_of
 from pknd.library.authoring.link_targets import hrefs_of, named_item
@@ -25,12 +29,15 @@ from pknd.library.authoring.publisher import Draft, Publisher
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.items.joined import read_joined
 from pknd.library.items.service import Items
+from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.moves import moved_to
 
 _FETCH_SECONDS = 30.0
+_SECRET_BYTES = 8 * 1024 * 1024
+"""Files of keys and passwords are smaller."""
 
 
 class ItemReaders:
@@ -57,6 +64,10 @@ class ItemReaders:
             lines = await store.read(lambda db: list(sentences(db, plan, people, now)))
             if widens(plan.item.audience, plan.audience, people):
                 await asyncio.to_thread(_check_secret, text, plan.audience)
+            for one in (plan.item, *plan.attachments):
+                await self._need(one.held)
+                if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
+                    await store.read(partial(self._check_file, item=body_of(one.held)))
             if request.dry_run:
                 return ReadersChanged(tuple(lines))
             if not request.confirmed:
@@ -80,8 +91,7 @@ class ItemReaders:
 
     async def _move(self, plan: MovePlan) -> tuple[Record, list[str]]:
         """Write the new items before the old ones end, so that an interruption loses nothing."""
-        for one in plan.attachments:
-            await self._need(one.held)
+        await self._fetch_past(plan)
         new: dict[Cid, Cid] = {}
         notes = []
         for one in (*plan.attachments, plan.item):
@@ -115,7 +125,7 @@ class ItemReaders:
             return replace(draft, is_attached=True, handle=None)
         targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
-            cid: new[Cid(to)] for href, to in plan.targets.items() if to in new and (cid := named_item(href))
+            cid: Cid(to) for href, to in targets.items() if (cid := named_item(href)) and len(to) == len(cid)
         }
         captured = replace(with_ids(draft.captured, ids), kind=plan.kind)
         targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(captured)}
@@ -127,6 +137,26 @@ class ItemReaders:
             if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
                 draft = replace(draft, derived_from=source, links=origin_of(body))
         return replace(draft, was=(), handle=None) if one.ending is Ending.STAYS else draft
+
+    def _check_file(self, db: sqlite3.Connection, item: Item) -> None:
+        if item.payload is None or item.payload.size > _SECRET_BYTES:
+            return
+        data = read_whole(db, self._env.store.files, item.payload)
+        if found := secret_copy(item.name or "", data):
+            raise DomainError(
+                ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {found}", "share a text without that file"
+            )
+
+    async def _fetch_past(self, plan: MovePlan) -> None:
+        """Fetch the texts for the kept history, since the retraction deletes them on all machines."""
+        past = await self._env.store.read(
+            lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
+        )
+        deadline = self._env.monotonic() + _FETCH_SECONDS
+        for one in past:
+            payload, left = body_of(one).payload, deadline - self._env.monotonic()
+            if one.shown and payload is not None and is_text(payload) and left > 0:
+                await self._items.contents.bring(one, left)
 
     async def _need(self, held: Held) -> None:
         if body_of(held).payload is not None:

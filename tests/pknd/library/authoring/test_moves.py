@@ -6,65 +6,35 @@ import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.control.summaries import ListFilter
-from pkn_protocol.control.work import ImportRequest, ImportSummary, RetractRequest, RetractSummary
+from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.publisher import Draft
 from tests.support.authoring import friends, reaches, refused, seen
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
+from tests.support.moves import PICTURE, imported, lists, move, write
 from tests.support.page import Browser, anna, browser
 from tests.support.sharing import key
 
 __all__ = ["anna", "browser"]
 
 Pair = tuple[Daemon, Daemon]
-PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
 
 
 @pytest.fixture
 async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
     async with friends(tmp_path) as both:
         yield both
-
-
-async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Published:
-    return await daemon.library.items.publish(PublishRequest(text=text, audience=audience, **more))
-
-
-async def move(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
-    done = await daemon.library.pages.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
-    assert done.published is not None
-    return done.published
-
-
-async def lists(daemon: Daemon, *expected: str) -> None:
-    async def listed() -> list[str]:
-        return sorted(
-            f"{one.title}:{one.audience}" for one in (await daemon.library.items.listed(ListFilter())).items
-        )
-
-    await until_so("the items", listed, sorted(expected))
-
-
-async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: str) -> ImportSummary:
-    folder.mkdir(exist_ok=True)
-    for name, text in files.items():
-        (folder / name.replace("_", ".")).write_text(text, "utf-8")
-    steps = daemon.transfer.work.import_paths(ImportRequest((str(folder),), audience))
-    [summary] = [one async for one in steps if isinstance(one, ImportSummary)]
-    return summary
 
 
 def records_of(daemon: Daemon) -> bytes:

@@ -18,7 +18,7 @@ def item_names(db: Database) -> None:
         " record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,"
         " is_file INTEGER NOT NULL, folder TEXT, PRIMARY KEY (record, name)) WITHOUT ROWID"
     )
-    db.execute("CREATE INDEX item_name_name ON item_name(name)")
+    db.execute("CREATE INDEX item_name_name ON item_name(name, folder)")
     found = db.conn.execute(f"SELECT rowid, block FROM record WHERE kind IN ({ITEM_KIND_LIST})")  # noqa: S608
     while rows := found.fetchmany(_AT_ONCE):
         bodies = ((row, decode_record(block).body) for row, block in rows)

@@ -1,0 +1,43 @@
+"""Steps for giving items other readers."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from pkn_protocol.control.items import Published, PublishRequest
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import ImportRequest, ImportSummary
+from pknd.daemon import Daemon
+from tests.support.inside import until_so
+
+PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
+
+
+async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Published:
+    return await daemon.library.items.publish(PublishRequest(text=text, audience=audience, **more))
+
+
+async def move(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
+    done = await daemon.library.pages.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
+    assert done.published is not None
+    return done.published
+
+
+async def lists(daemon: Daemon, *expected: str) -> None:
+    async def listed() -> list[str]:
+        return sorted(
+            f"{one.title}:{one.audience}" for one in (await daemon.library.items.listed(ListFilter())).items
+        )
+
+    await until_so("the items", listed, sorted(expected))
+
+
+async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: str) -> ImportSummary:
+    folder.mkdir(exist_ok=True)
+    for name, text in files.items():
+        (folder / name.replace("_", ".")).write_text(text, "utf-8")
+    steps = daemon.transfer.work.import_paths(ImportRequest((str(folder),), audience))
+    [summary] = [one async for one in steps if isinstance(one, ImportSummary)]
+    return summary
