@@ -10,7 +10,7 @@ from pkn_protocol.control.comments import COMMENT
 from pkn_protocol.control.items import Comment
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
 
-_NO_COMMENT = frozenset({"conflict", "no-such-route"})
+_NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
 """Codes if the reference names an item, or the daemon is too old for comments."""
 
 

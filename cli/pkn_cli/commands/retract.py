@@ -115,7 +115,7 @@ def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
     elif not yes:
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
         if (
-            detail.earlier
+            item.removeprefix("pkn:") not in detail.item + detail.id
             and (meant := planned_retraction(app, RetractRequest((item,))).items[0].id) != detail.item
         ):
             # An old reference shows the new item, and retracts the old one.

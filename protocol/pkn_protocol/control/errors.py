@@ -39,6 +39,7 @@ class ErrorCode(StrEnum):
     WORDS_NEEDED = "words-needed"  # the author's secret is off the disk; ask again with the recovery words
     TOO_MANY = "too-many"  # of what is kept; the message says how many there may be
     RETRACTED = "retracted"  # the item was retracted by its author
+    MOVED = "moved"  # the reference is that of an item whose place a new one has taken
     TOO_LARGE = "too-large"
     NOT_THIS_HOST = "not-this-host"  # whoever answered at the address is not the device asked for
     UNREACHABLE = "unreachable"  # nobody online holds the content, or the address does not answer
@@ -81,6 +82,7 @@ HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.WIDENS: HTTPStatus.CONFLICT,
     ErrorCode.WORDS_NEEDED: HTTPStatus.CONFLICT,
     ErrorCode.TOO_MANY: HTTPStatus.CONFLICT,
+    ErrorCode.MOVED: HTTPStatus.CONFLICT,
     ErrorCode.RETRACTED: HTTPStatus.GONE,
     ErrorCode.TOO_LARGE: HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
     ErrorCode.INTERNAL: HTTPStatus.INTERNAL_SERVER_ERROR,

@@ -7,6 +7,7 @@ import asyncio
 from aiohttp import web
 
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
@@ -79,6 +80,7 @@ async def _show(
         hint=peers.hint,
         trouble=trouble,
         at_login=at_login,
+        has_usual_port=face.port == PAGE_PORT,
         no_login=no_login,
         words_unseen=await services.identity.words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),

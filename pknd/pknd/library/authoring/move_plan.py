@@ -22,7 +22,7 @@ from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.joined import heads_beside, joined_heads
 from pknd.library.authoring.link_tables import targets_in
 from pknd.library.authoring.link_titles import name_in_link, names_file
-from pknd.library.authoring.moved_items import body_of, loses_readers, notices_before
+from pknd.library.authoring.moved_items import body_of, loses_readers
 from pknd.library.authoring.references import current_version, find_item
 from pknd.library.authoring.sources import file_of
 from pknd.library.authoring.stated_circles import with_circle
@@ -33,7 +33,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.lookup import Held, get, notices_before
 from pknd.storage.store.records.moves import later_items, present_id
 from pknd.storage.store.records.owners import owner_of
 

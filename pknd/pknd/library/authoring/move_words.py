@@ -14,12 +14,12 @@ from pknd.library.authoring.archive import is_joint_page
 from pknd.library.authoring.attachments import attachments_of
 from pknd.library.authoring.kept_history import past_of
 from pknd.library.authoring.move_plan import Ending, MovePlan
-from pknd.library.authoring.moved_items import body_of, notices_before
+from pknd.library.authoring.moved_items import body_of
 from pknd.library.authoring.sources import file_of
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held, notices_before, versions
 from pknd.storage.store.sources.source_files import came_of_file
 
 _MOST_NAMED = 10

@@ -35,7 +35,6 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lasting import lineage
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.moves import earlier_items, notice_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.web_pages import page_text
 from pknd.storage.store.store import Store
@@ -48,12 +47,6 @@ def loses_readers(had: str, now: str, people: PeopleView) -> bool:
     if had == TRUSTED and name_in(now) is not None and people.trusted:
         return not people.trusted <= people.readers(now)
     return widens(now, had, people)
-
-
-def notices_before(db: sqlite3.Connection, item: Cid) -> list[Held]:
-    """List the notices of the earlier items that still have an item's old versions and comments."""
-    found = (notice_of(db, old) for old in earlier_items(db, item))
-    return [held for notice in found if notice and (held := get(db, notice.id))]
 
 
 def body_of(held: Held) -> Item:

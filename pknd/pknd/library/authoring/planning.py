@@ -38,7 +38,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lasting import lasting_fields, lineage
-from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.records.lookup import get, notices_before, versions
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = "as before"
@@ -229,11 +229,21 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
     # After a drop or a move the source names a version that may have edits that the file lacks.
     dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
     if dropped and digest_of_content(stored.data or b"") != source.file.content:
-        return (min(dropped),)
+        return (_base_before_move(db, files, source) or min(dropped),)
     # Own changes of fields alone are carried over, and need no merge.
     own = (one.record for one in found if one.head and one.record.author == came.record.author)
     same = [one.id for one in own if stored_text(db, files, one) == stored]
     return replaced_by(found, [source.record, *same])
+
+
+def _base_before_move(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
+    """Find a file's last text among the versions that a move left behind. A notice stands for a lost one."""
+    notices = notices_before(db, source.item)
+    for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
+        stored = stored_text(db, files, one.record)
+        if stored is not None and digest_of_content(stored.data or b"") == source.file.content:
+            return one.record.id
+    return notices[0].record.id if notices else None
 
 
 def _added_to(

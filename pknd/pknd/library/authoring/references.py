@@ -74,6 +74,15 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
         return _numbered(db, held, _number_of(version, typed, title))
 
 
+def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
+    """Tell whether a reference names its item only by way of a move. Raises as `find_record`."""
+    item = find_record(db, typed).record.item_id
+    try:
+        return find_record(db, typed, follow=False).record.item_id != item
+    except DomainError:
+        return True
+
+
 def check_certain(db: sqlite3.Connection, typed: str) -> None:
     """Check a reference before something is deleted. A title must be spelled exactly, and be no id too.
 

@@ -32,7 +32,7 @@ from pknd.library.authoring.attachments import Attachment, attachments_of
 from pknd.library.authoring.carry_over import stored_text
 from pknd.library.authoring.fingerprints import fingerprint
 from pknd.library.authoring.kept_history import history_drafts
-from pknd.library.authoring.moved_items import notices_before, restored_draft
+from pknd.library.authoring.moved_items import restored_draft
 from pknd.library.authoring.narrowing import narrow
 from pknd.library.authoring.places import canonical
 from pknd.library.authoring.publisher import Publisher
@@ -44,7 +44,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import Held, get, notices_before, versions
 from pknd.storage.store.records.moves import moved_to, return_files
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import

@@ -19,10 +19,13 @@ from pknd.library.authoring.places import EXPORTS, ZIPPED_FOLDERS, canonical
 from pknd.library.authoring.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.moves import first_held, moved_to
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
+    path_of,
     paths_of,
+    retracted_sources,
     source_at,
     sources_with,
     sources_with_content,
@@ -48,7 +51,7 @@ def source_of(
 ) -> Source | None:
     """Find the item that a file was published as, at its path or at its earlier one. `taken` are places whose
     item another file continues."""
-    known = source_at(db, file.path)
+    known = source_at(db, file.path) or _moved_elsewhere(db, file)
     if known is not None:
         return known
     same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
@@ -63,6 +66,14 @@ def source_of(
         return max(named, key=lambda one: _likeness(one.path, file.path), default=None)
     # Of several files with one content nothing says which this one was.
     return alike[0] if len(alike) == 1 else None
+
+
+def _moved_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
+    """Follow a move by another machine, whose retraction arrived before the new item."""
+    for old in retracted_sources(db, file):
+        if (new := moved_to(db, old.item)) is not None and path_of(db, new) is None:
+            return Source(old.file, new, first_held(db, new))
+    return None
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:

@@ -19,7 +19,6 @@ from pknd.library.authoring.archive import is_joint_page
 from pknd.library.authoring.bookmarks import is_feed_entry
 from pknd.library.authoring.link_tables import missing_in
 from pknd.library.authoring.link_titles import linking_by_name
-from pknd.library.authoring.moved_items import notices_before
 from pknd.library.items.cuttings import cuttings_of, origin_of
 from pknd.library.items.links import links_in
 from pknd.library.items.remarks import comments_of, named, ratings_of, shares_of, tags_of
@@ -30,7 +29,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, backlinks, versions
+from pknd.storage.store.records.lookup import Held, backlinks, notices_before, versions
 from pknd.storage.store.records.moves import moved_to
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.feeds import enclosures_of

@@ -19,14 +19,19 @@ from pkn_protocol.records.model import Item, Unknown
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.comments import HTML, MARKDOWN, comment_spans
-from pknd.library.authoring.moved_items import notices_before
 from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.references import check_certain, find_item, version_numbers
+from pknd.library.authoring.references import (
+    check_certain,
+    find_item,
+    find_record,
+    is_old_id,
+    version_numbers,
+)
 from pknd.library.items.service import Items
 from pknd.network.contents.content import read_text
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, versions
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, notices_before, versions
 
 _MOST_NAMED = 20
 _READ_AT_ONCE = 500
@@ -49,6 +54,13 @@ class OldVersions:
         if split_version(ref)[1] is not None:
             raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
         await store.read(partial(check_certain, typed=ref))
+        if await store.read(partial(is_old_id, typed=ref)):
+            # There is no undo, so an old id means the old item.
+            notice = await store.read(partial(find_record, typed=ref, follow=False))
+            old = await self._drop_before(notice)
+            await store.erase_traces()
+            is_shared = bool(old) and notice.record.audience != PRIVATE
+            return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES,) if is_shared else ())
         head, old, others = await store.read(partial(self._plan, ref=ref))
         item = cid_text(head.record.item_id)
         is_own = head.record.author == me
@@ -58,15 +70,20 @@ class OldVersions:
             head, old, others = await store.read(partial(self._plan, ref=item))
         await self._write_drops(head, old)
         for notice in await store.read(lambda db: notices_before(db, head.record.item_id)):
-            found = await store.read(partial(versions, item=notice.record.item_id))
-            own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
-            await self._write_drops(notice, own)
-            old += own
+            old += await self._drop_before(notice)
         await store.erase_traces()
         notes = [_COPIES] if old and head.record.audience != PRIVATE else []
         if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         return Dropped(item, len(old), tuple(notes))
+
+    async def _drop_before(self, notice: Held) -> list[Cid]:
+        """Drop the user's versions of an item that has moved."""
+        found = await self._env.store.read(partial(versions, item=notice.record.item_id))
+        me = self._env.keys.author
+        own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
+        await self._write_drops(notice, own)
+        return own
 
     async def _write_drops(self, head: Held, old: list[Cid]) -> None:
         for named in in_drops(old):

@@ -27,7 +27,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.steps import Notice
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text, did_key
@@ -47,7 +47,7 @@ from pknd.library.authoring.payloads import keeps_place
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Draft, Publisher
 from pknd.library.authoring.rebase import rebased
-from pknd.library.authoring.references import find_item, find_record
+from pknd.library.authoring.references import find_item, find_record, is_old_id
 from pknd.library.authoring.remarks import Remarks
 from pknd.library.authoring.retract import Retracting
 from pknd.library.authoring.secret_check import check_secret
@@ -216,6 +216,10 @@ class Items:
 
         def work(db: sqlite3.Connection) -> CommentShape:
             held = find_record(db, ref)
+            if is_old_id(db, ref):
+                # Earlier commands ask this first. After "no comment" they would retract the new item.
+                step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
+                raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", step)
             if not isinstance(held.record.body, Comment):
                 raise DomainError(ErrorCode.CONFLICT, f"{ref} is no comment")
             about = {version.record.id for version in versions(db, held.record.item_id)}

@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
@@ -19,6 +20,7 @@ from pkn_protocol.records.ids import parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.publisher import Draft
+from pknd.storage.store.records.lookup import get
 from tests.support.authoring import friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
@@ -192,3 +194,29 @@ async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, bro
     await browser.send(address, to="trusted", plan=plan)
     await lists(anna.daemon, "Plan:trusted")
     assert "nothing was sent" in (await browser.send(f"/items/{note.id}/comments", text="To myself"))[1]
+
+
+async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) -> None:
+    ann = anna.daemon
+    old = await write(ann, "# Plan", "private")
+    new = await move(ann, old.id, "trusted")
+    await ann.library.items.edit(new.id, EditRequest(text="# Plan\n\nMore."))
+    assert (await ann.library.pages.drop_old(old.id)).versions == 1
+    assert (await seen(ann, old.id)).versions == 2
+    # The first request of an earlier `pkn retract`, which goes on only after "conflict".
+    await refused(ann.library.items.comment(old.id), "moved")
+    await refused(ann.library.items.comment(new.id), "conflict")
+
+
+async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_path: Path) -> None:
+    ann = anna.daemon
+    (file := tmp_path / "team.kdbx").write_bytes(bytes.fromhex("03d9a29a67fb4bb5") + bytes(100))
+    keys = await ann.library.items.publish(PublishRequest(path=str(file), audience="private"))
+    await refused(move(ann, keys.id, "public"), "confidential")
+    diary = await write(ann, "# Diary", "private")
+    await write(ann, "# Plan\n\n[[Diary]]", "public")
+    for audience in ("trusted", "public"):
+        new = await move(ann, "Plan", audience)
+        held = await anna.env.store.read(partial(get, cid=parse_cid(new.id)))
+        assert held is not None and short_id(parse_cid(diary.id)) not in held.record.block
+        assert (await seen(ann, new.id)).targets == {"[[Diary]]": diary.item}

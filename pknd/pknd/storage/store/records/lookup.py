@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.moves import earlier_items
+from pknd.storage.store.records.moves import earlier_items, notice_of
 from pknd.storage.store.rows import select_found
 
 MOST_OF_SHORT = 4
@@ -281,6 +281,12 @@ def versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
         (item,),
     )
     return [held_of_row(row) for row in rows]
+
+
+def notices_before(db: sqlite3.Connection, item: Cid) -> list[Held]:
+    """List the notices of the earlier items that still have an item's old versions and comments."""
+    found = (notice_of(db, old) for old in earlier_items(db, item))
+    return [held for notice in found if notice and (held := get(db, notice.id))]
 
 
 def backlinks(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:

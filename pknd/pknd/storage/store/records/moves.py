@@ -88,12 +88,17 @@ def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
     """Let the files of a moved item update the new one, whichever of the user's machines moved it."""
     if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := moved_to(db, old)):
-        db.execute(
-            "UPDATE source SET item = ?1, record = (SELECT id FROM record CROSS JOIN moved"
-            " ON moved.record = record.rowid WHERE item = ?1 AND shown ORDER BY id <> item, time LIMIT 1)"
-            " WHERE item = ?2",
-            (new, old),
-        )
+        db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
+
+
+def first_held(db: sqlite3.Connection, new: Cid) -> Cid:
+    """Find the earliest held version of an item that took another's place."""
+    [version] = db.execute(
+        "SELECT id FROM record CROSS JOIN moved ON moved.record = record.rowid"
+        " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
+        (new,),
+    ).fetchone()
+    return Cid(version)
 
 
 def return_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:

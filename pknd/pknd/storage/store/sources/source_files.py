@@ -182,7 +182,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     for one in found:
         db.executemany(
             "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
-            [(mark, b"") for mark in _marks(one.file)],
+            [(mark, b"") for mark in (*_marks(one.file), _marks(one.file)[0] + item.hex())],
         )
     db.execute("DELETE FROM source WHERE item = ?", (item,))
     forget_left(db, item)
@@ -193,6 +193,16 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a retracted item had this path or content."""
     return any(get_setting(db, mark) is not None for mark in _marks(file))
+
+
+def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
+    """List the retracted items that had this path. Their digests are known only if the file is unchanged."""
+    of_path, of_digest = _marks(file)[:2]
+    if get_setting(db, of_path) is None:
+        return []
+    then = SourceFile(file.path, b"", b"") if get_setting(db, of_digest) is None else file
+    items = [Cid(bytes.fromhex(digits)) for digits, _ in settings_below(db, of_path) if digits]
+    return [Source(then, item, item) for item in items]
 
 
 def note_retracted_text(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
@@ -221,8 +231,8 @@ def was_any_retracted(db: sqlite3.Connection) -> bool:
 
 
 def has_sources(db: sqlite3.Connection) -> bool:
-    """Tell whether any item has a source."""
-    return db.execute("SELECT 1 FROM source LIMIT 1").fetchone() is not None
+    """Tell whether any item has or had a source."""
+    return db.execute("SELECT 1 FROM source LIMIT 1").fetchone() is not None or was_any_retracted(db)
 
 
 def _sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]:
