@@ -104,7 +104,7 @@ async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: P
             await reaches(ben, page)
             assert '"lost.png" is not attached' in (await ben.library.items.edit(page.id, change)).warnings[1]
 
-            async def files() -> list[tuple[str | None, str]]:
+            async def files() -> object:
                 linked = (await seen(ann, page.id)).linked
                 return [(one.name, (await seen(ann, one.id)).audience) for one in linked]
 
