@@ -37,7 +37,7 @@ _TOOLS = (
     "playwright",
     "axe-playwright-python",
 )
-_FORMATS = ("tests/protocol/text", "tests/protocol/records", "tests/docs/test_readme.py")
+_FORMATS = ("tests/protocol/text/test_vectors.py", "tests/protocol/records", "tests/docs/test_readme.py")
 _USE = (
     *_FORMATS,
     "tests/pknd/faces/web/test_pages.py",

@@ -171,7 +171,8 @@ def _read_comment(fields: Fields) -> Comment:
 
 
 def _write_comment(body: Comment) -> dict[str, Value]:
-    return {"about": CidLink(body.about), "text": body.text} | _some(
+    fields: dict[str, Value] = {"about": CidLink(body.about), "text": body.text}
+    return fields | _some(
         mentions=list(body.mentions) or None,
         base=[CidLink(cid) for cid in body.base] or None,
         patch=body.patch,

@@ -74,7 +74,7 @@ RECORDS = st.lists(
 
 
 @given(RECORDS, st.randoms(use_true_random=False))
-def test_the_state_of_a_circle_does_not_depend_on_the_order_of_its_rosters(rosters, random) -> None:  # type: ignore[no-untyped-def]
+def test_the_state_of_a_circle_does_not_depend_on_the_order_of_its_rosters(rosters, random) -> None:
     expected = named_circles(rosters)
     for _ in range(4):
         random.shuffle(rosters)

@@ -13,7 +13,7 @@ from pknd.storage.store.engine.writer import MOST_WAITING_WRITES
 from pknd.storage.store.store import Store
 
 
-def setting(key: str, value: bytes = b"x"):  # type: ignore[no-untyped-def]
+def setting(key: str, value: bytes = b"x"):
     def work(db: sqlite3.Connection) -> str:
         db.execute("INSERT INTO setting (key, value) VALUES (?, ?)", (key, value))
         return key
