@@ -527,7 +527,7 @@ def test_edit_sends_what_changes_and_nothing_else(run: Run, daemon: FakeDaemon, 
     (tmp_path / "new.md").write_text("x")
     daemon.on("PUT", "/v1/items/x", PUBLISHED)
     for arguments, expected in (
-        ((str(tmp_path / "new.md"),), EditRequest(path=str(tmp_path / "new.md"))),
+        ((str(tmp_path / "new.md"),), EditRequest(path=str(tmp_path / "new.md"), files_in=str(tmp_path))),
         (("-", "--title", "T"), EditRequest(text="typed", title="T")),
         (("--tag", "a", "--tag", "b"), EditRequest(tags=("a", "b"))),
         (("--no-tags",), EditRequest(tags=())),
