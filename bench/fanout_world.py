@@ -5,7 +5,8 @@ from __future__ import annotations
 import random
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from statistics import mean
+from functools import lru_cache
+from statistics import fmean, mean
 
 from bench.dealt import NOW, Person
 from bench.documents import Collection
@@ -13,11 +14,18 @@ from bench.payloads import text_payload
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.search.documents import Terms, best_class, terms_of
+from pkn_protocol.search.documents import Terms, terms_of
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.scoring import Statistics, bm25
+from pkn_protocol.search.scoring import Statistics, bm25_of
 from pkn_protocol.text.analysis import ANALYSER
-from pkn_protocol.text.sketch import Sketch, agrees_with_text, encode_sketch, length_code, length_of_code
+from pkn_protocol.text.sketch import (
+    CLASS_FREQUENCY,
+    Sketch,
+    agrees_with_text,
+    encode_sketch,
+    length_code,
+    length_of_code,
+)
 
 PEERS = 1000
 OFFLINE, LYING = 0.2, 0.1
@@ -71,12 +79,14 @@ class World:
         for cid, terms in self._terms.items():
             for stem in terms.classes:
                 self.having[stem].append(cid)
+        assert not any(self._is_true(records[notes[0]]) for notes in self.spam.values())
+        # Several people in a row ask each question.
+        self._matching = lru_cache(maxsize=1)(self._matches_of)
         self.holds: list[set[Cid]] = []
         self.doubts: list[set[int]] = []
         for peer in range(PEERS):
             here = {cid for cid, by in self.author.items() if by == peer or chance.random() < share}
             found_out = {self.author[cid] for cid in here if cid not in self.names} - {peer} - self.unserved
-            assert not any(self._is_true(records[cid]) for by in found_out for cid in self.spam[by][:1])
             self.holds.append({cid for cid in here if self.author[cid] not in found_out})
             self.doubts.append(found_out)
         self.neighbours = self._connected(links)
@@ -131,20 +141,22 @@ class World:
             len({cid for stem in term.stems for cid in self.having.get(stem, ())} & held)
             for term in query.terms
         )
-        length = mean(self._terms[cid].length for cid in held) if held else 1.0
+        length = fmean(self._terms[cid].length for cid in held) if held else 1.0
         return Statistics(len(held), length, frequencies)
 
     def scores(self, query: Query, statistics: Statistics) -> dict[Cid, float]:
         """The text scores of everything that matches: what the asker computes of each signed record."""
-        matching = {cid for term in query.terms for stem in term.stems for cid in self.having.get(stem, ())}
-        return {
-            cid: bm25(
-                [best_class(term, self._terms[cid].classes) for term in query.terms],
-                self._terms[cid].length,
-                statistics,
-            )
-            for cid in matching
-        }
+        return {cid: bm25_of(counts, length, statistics) for cid, counts, length in self._matching(query)}
+
+    def _matches_of(self, query: Query) -> list[tuple[Cid, list[float], int]]:
+        """List the matching records, each with its frequencies of the terms and its length."""
+        found: dict[Cid, list[float]] = defaultdict(lambda: [0.0] * len(query.terms))
+        for place, term in enumerate(query.terms):
+            for stem in term.stems:
+                for cid in self.having.get(stem, ()):
+                    frequency = CLASS_FREQUENCY[self._terms[cid].classes[stem]]
+                    found[cid][place] = max(found[cid][place], frequency)
+        return [(cid, counts, self._terms[cid].length) for cid, counts in found.items()]
 
     def shares_found_out(self) -> float:
         """Of all pairs of a reader and a liar, in how many the liar's author is charged."""
