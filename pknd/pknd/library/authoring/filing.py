@@ -12,6 +12,7 @@ from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.inheritance import inherited
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
@@ -40,7 +41,7 @@ async def file_items(
         made = []
         for cid in batch:
             found = await store.read(partial(versions, item=cid))
-            head = next((one for one in found if one.head), None)
+            head = _placing_head(found)
             if head is None or not isinstance(item := head.record.body, Item):
                 continue
             try:
@@ -52,6 +53,17 @@ async def file_items(
         await publisher.write(made)
         done += len(batch)
         yield Progress(done, len(folders), "folders")
+
+
+def _placing_head(found: Sequence[Held]) -> Held | None:
+    """Choose a head that has the present folder. After another one, a move back would change nothing."""
+    shown, heads = [one.record for one in found if one.shown], [one for one in found if one.head]
+
+    def path_at(*some: Held) -> str | None:
+        return inherited(shown, [one.record.id for one in some], lambda body: body.path)
+
+    present = path_at(*heads)
+    return next((one for one in heads if path_at(one) == present), None)
 
 
 async def _moved(store: Store, publisher: Publisher, found: Sequence[Held], head: Held, path: str) -> Made:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
+from collections import Counter
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
@@ -30,6 +31,9 @@ from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.sources.import_tops import ImportTop, import_top, put_import_top
 from pknd.storage.store.sources.source_files import places_below
 from pknd.transfer.importing.survey import Survey
+
+_Groups = Mapping[tuple[Path, str], Mapping[int, Plan]]
+"""Plans by their folder on the disk and their audience."""
 
 
 @dataclass(slots=True)
@@ -69,25 +73,53 @@ class Placer:
         self._into = given_folder(request.folder)
         self._exports = {one.out.folder: one for one in survey.unfolded.exports}
         self._named = {path for path in map(Path, request.paths) if path.is_dir()}
+        self._given = self._named | {one.file for one in self._exports.values()}
         self._known = cache(partial(import_top, db))
+        self._place_of = cache(partial(place_of, db))
+        self._top = cache(self._top_of)
         self._placing = Placing()
 
     def plan(self, plans: Mapping[int, Plan]) -> Placing:
         tops: dict[Path | None, dict[tuple[Path, str], dict[int, Plan]]] = {}
-        top_of = cache(self._top_of)
         for number, plan in plans.items():
             key = self._survey.path(number).parent, plan.audience
-            root = top_of(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
+            root = self._top(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
             tops.setdefault(root, {}).setdefault(key, {})[number] = plan
+        audience, names = self._survey.asked or self._survey.default, self._request.folder_names
         for path in self._named:
-            tops.setdefault(top_of(path, self._survey.asked or self._survey.default), {})
+            tops.setdefault(root := self._top(path, audience), {})
+            known = self._known(path)
+            if names and (outer := self._refusals(path) - self._given):
+                why = f"its folder names are not shared, because you declined that for {shown(min(outer))}"
+                self._placing.notes.append(FileNote(shown(path), why))
+            if root != path and names is not None and (known or not names):
+                # The user's word on a part of an imported folder.
+                top = known or ImportTop(names, audience, TOP)
+                self._placing.tops[path] = top._replace(shares_names=names)
         for root, groups in tops.items():
-            into = self._into if root is None else self._decide(root, groups)
-            if into is not None:
-                for (folder, audience), group in groups.items():
-                    below = () if root is None else folder.relative_to(root).parts
-                    self._place(group, self._fitted(folder, into, below), below, audience)
+            self._place_below(root, groups)
         return self._placing
+
+    def _place_below(self, root: Path | None, groups: _Groups) -> None:
+        into = self._into if root is None else self._decide(root, groups)
+        if into is None:
+            return
+        export = self._exports.get(root) if root else None
+        for (folder, audience), group in groups.items():
+            refusals = self._refusals(folder if export is None else export.file)
+            names = self._request.folder_names
+            if root and (refusals <= self._given if names else names is None and not refusals):
+                below = folder.relative_to(root).parts
+                flat = into if refusals else None
+                self._place(group, self._fitted(folder, into, below), below, audience, flat=flat)
+            elif self._into:
+                self._place(group, into, (), audience)
+            elif into != TOP:
+                self._place({at: one for at, one in group.items() if one.before is None}, into, (), audience)
+
+    def _refusals(self, path: Path) -> set[Path]:
+        """Find the folders at or above a path whose names the user has declined to share."""
+        return {one for one in (path, *path.parents) if (top := self._known(one)) and not top.shares_names}
 
     def _top_of(self, folder: Path, audience: str, *, before: bool = False) -> Path | None:
         """Find the folder from which a path counts now, or counted `before` this import."""
@@ -103,21 +135,22 @@ class Placer:
                 return path
         return None
 
-    def _decide(self, root: Path, groups: Mapping[tuple[Path, str], Mapping[int, Plan]]) -> str | None:
+    def _decide(self, root: Path, groups: _Groups) -> str | None:
         """Choose where an imported folder lies in the tree; None if its files get no paths."""
         export = self._exports.get(root)
         if export is not None and export.format.entry == "bookmark":
             return self._into
         key = root if export is None else export.file
-        known = self._known(key)
-        if known is not None and (root not in self._named or self._survey.keeps):
-            return known.into if known.shares_names else None
-        shares = True if self._request.folder_names is None and self._into else self._request.folder_names
+        known, shares = self._known(key), self._request.folder_names
+        if known is not None and (key not in self._given or self._survey.keeps):
+            return known.into
         if shares is None and known is None and self._is_from_before(root, groups):
             if any(folder != root for folder, _ in groups):
                 self._placing.unasked.append(shown(key))
-            return None
-        old = known or ImportTop(True, self._survey.default, TOP)
+                return None
+            if self._into is None:
+                return None
+        old = known or ImportTop(True, self._survey.default, self._earlier_into(root, groups))
         top = ImportTop(
             old.shares_names if shares is None else shares,
             self._survey.asked or old.audience,
@@ -125,19 +158,45 @@ class Placer:
         )
         if top != known:
             self._placing.tops[key] = top
-        return top.into if top.shares_names else None
+        return top.into
 
-    def _is_from_before(self, root: Path, groups: Mapping[tuple[Path, str], Mapping[int, Plan]]) -> bool:
-        """Tell whether a folder was imported without paths. One file at its top may have been published."""
-        pathless = [
-            folder
+    def _is_from_before(self, root: Path, groups: _Groups) -> bool:
+        """Tell whether a folder was imported without names. One file at its top may have been published."""
+        earlier = [
+            (folder, self._path_now(plan.source.item))
             for (folder, _), group in groups.items()
             for plan in group.values()
-            if plan.source is not None and self._path_now(plan.source.item) is None
+            if plan.source is not None
         ]
-        return self._survey.keeps or pathless not in ([], [root])
+        if self._survey.keeps or [folder for folder, path in earlier if path is None] not in ([], [root]):
+            return True
+        # A refusal on another machine shows only in the items.
+        inner = {(folder, path) for folder, path in earlier if folder != root and not self._known(folder)}
+        return bool(inner) and all(_above(path, [folder.name]) is None for folder, path in inner)
 
-    def _place(self, group: Mapping[int, Plan], path: str, below: Sequence[str], audience: str) -> None:
+    def _earlier_into(self, root: Path, groups: _Groups) -> str:
+        """Find where most files lie that were imported on another machine, or from another path."""
+        audiences = {audience for _, audience in groups}
+        found = Counter(
+            _above(self._path_now(plan.source.item), folder.relative_to(root).parts)
+            for (folder, audience), group in groups.items()
+            if not any(widens(audience, other, self._people) for other in audiences)
+            for plan in group.values()
+            if plan.source is not None and plan.before is not None
+        )
+        files = sum(map(len, groups.values()))
+        return next((into for into, count in found.items() if into and 2 * count >= files and count > 1), TOP)
+
+    def _place(
+        self,
+        group: Mapping[int, Plan],
+        path: str,
+        below: Sequence[str],
+        audience: str,
+        *,
+        flat: str | None = None,
+    ) -> None:
+        """Plan the files of one folder. `flat` is where they were put while its name was not shared."""
         placing, taken = self._placing, cache(partial(self._taken_names, path, audience))
         for number, plan in group.items():
             if plan.source is None or plan.before is None:
@@ -145,31 +204,33 @@ class Placer:
                 file = self._survey.path(number)
                 if (owner := taken().get(file.name.casefold())) is not None:
                     placing.doubled.append(FileNote(shown(file), owner))
-            elif not self._follows(plan.source.item, plan.source.path, path, below, audience):
+            elif not self._follows(plan.source.item, plan.source.path, path, below, audience, flat):
                 continue
             elif plan.is_same:
                 placing.moves[plan.source.item] = path
             else:
                 placing.paths[number] = path
-            if audience != PRIVATE and below:
+            if audience != PRIVATE and path not in (TOP, self._into):
                 placing.shared.add(path)
 
-    def _follows(self, item: Cid, file: Path, path: str, below: Sequence[str], audience: str) -> bool:
+    def _follows(
+        self, item: Cid, file: Path, path: str, below: Sequence[str], audience: str, flat: str | None
+    ) -> bool:
         """Tell whether the item of an earlier `file` has to move to `path`."""
         now = self._path_now(item)
         if (now or TOP) == path:
             return False
-        if now is None or self._into is not None:
+        if now in (None, flat) or self._into is not None:
             return True
         if any(file.is_relative_to(one.place) for one in self._exports.values()):
             # Entries of exports are known by keys, which do not say where they lay.
             bodies = (one.record.body for one in versions(self._db, item))
             return all(body.path != path for body in bodies if isinstance(body, Item))
-        root = self._top_of(file.parent, audience, before=True)
+        root = self._top(file.parent, audience, before=True)
         return root is not None and file.parent.relative_to(root).parts != below
 
     def _path_now(self, item: Cid) -> str | None:
-        place = place_of(self._db, item)
+        place = self._place_of(item)
         return None if place is None else place.path
 
     def _taken_names(self, path: str, audience: str) -> dict[str, str]:
@@ -193,6 +254,12 @@ class Placer:
                 break
             path = longer
         return path
+
+
+def _above(path: str | None, names: Sequence[str]) -> str | None:
+    """Take folders off the end of a path; None if it does not end with them."""
+    end = typed_path("/".join(names)).rstrip("/")
+    return path.removesuffix(end) or TOP if path and path.endswith(end) else None
 
 
 def _outermost(folder: Path, roots: Container[Path]) -> Path | None:

@@ -8,12 +8,14 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.folders import FollowRequest
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.work import ImportRequest
 from tests.support.authoring import finds, friends, seen
 from tests.support.folders import imported, write
-from tests.support.inside import until_so
-from tests.support.page import anna
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import another_machine, befriend, join, meet, until_read
+from tests.support.moves import PICTURE
+from tests.support.page import anna, browser_of
 
 __all__ = ["anna"]
 
@@ -66,7 +68,7 @@ async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
     for name in FILES:
         await anna.daemon.library.items.publish(PublishRequest(path=str(book / name)))
     write(book, {"layoffs/plan.md": "# Plan"})
-    assert (await imported(anna, book))["unasked"] == [str(book)]
+    assert (await imported(anna, book, folder="a"))["unasked"] == [str(book)]
     await imported(anna, book, folder_names=False)
     assert (await imported(anna, book))["unasked"] == []
     assert set((await folders(anna.daemon)).values()) == {"/"}
@@ -74,9 +76,78 @@ async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
     assert await folders(anna.daemon) == TREE | {"Plan": "/layoffs"}
 
 
+async def test_a_refusal_holds_for_a_subfolder_and_below_another_folder_of_the_tree(anna, tmp_path):
+    book = write(tmp_path / "book", FILES)
+    await imported(anna, book, folder="a", folder_names=False)
+    assert set((await folders(anna.daemon)).values()) == {"/a"}
+    await imported(anna, book, folder="b")
+    assert set((await folders(anna.daemon)).values()) == {"/b"}
+    await imported(anna, book, folder_names=True)
+    await imported(anna, write(book / "clients", {"acme/offer.md": "# Offer"}), folder_names=False)
+    await imported(anna, write(book, {"clients/acme/bill.md": "# Bill"}))
+    tree = {"Welcome": "/b", "Leave": "/b/hr", "Tax": "/b/hr/us", "Offer": "/b", "Bill": "/b"}
+    assert await folders(anna.daemon) == tree
+    await imported(anna, book / "clients", folder_names=True)
+    assert (await folders(anna.daemon))["Bill"] == "/b/clients/acme"
+
+
+async def test_a_second_machine_goes_on_with_the_tree_and_with_a_refusal(anna, tmp_path):
+    deals = {"acme/offer.md": "# Offer\n\nTen boats."}
+    await imported(anna, write(tmp_path / "book", FILES), folder="a")
+    await imported(anna, write(tmp_path / "deals", deals), folder="b", folder_names=False)
+    await done(anna.daemon.library.collections.move(MoveRequest("money", "Tax")))
+    tree, laptop = await folders(anna.daemon), another_machine(anna)
+    await join(laptop, anna)
+    async with laptop.running():
+        await meet(laptop, anna)
+        await until_so("the tree", lambda: folders(laptop.daemon), tree)
+        await until_read(laptop, *tree)
+        await imported(laptop, write(tmp_path / "copy/book", FILES | {"hr/pay.md": "# Pay"}))
+        await imported(laptop, write(tmp_path / "copy/deals", deals | {"acme/bill.md": "# Bill"}))
+        assert await folders(laptop.daemon) == tree | {"Pay": "/a/hr", "Bill": "/"}
+
+
+async def test_a_removed_member_moves_nothing(anna, tmp_path):
+    ann, member = anna.daemon, Inside("Ben", tmp_path)
+    async with member.running() as ben, browser_of(ben) as browser:
+        await befriend(anna, member)
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await imported(anna, write(tmp_path / "book", FILES), audience="team", pages=True)
+        await until_read(member, *TREE)
+        await done(ben.library.collections.move(MoveRequest("x", "Tax")))
+        await until_so("the move", lambda: folders(ann, "team"), TREE | {"Tax": "/x"})
+        item = (await seen(ben, "Leave")).item
+        await ann.social.circles.remove("team", CircleRequest(("Ben",)))
+        await until("the removal", lambda: not ben.library.collections.circle_names())
+        assert "Thirty days" in (await browser.get(f"/items/{item}"))[1]
+        assert "stays where it was" in (await browser.send(f"/move?item={item}", folder="y"))[1]
+        assert await folders(ann, "team") == TREE | {"Tax": "/x"}
+
+
+async def test_a_move_back_counts_beside_a_concurrent_edit(anna):
+    library = anna.daemon.library
+    note = await library.items.publish(PublishRequest(text="# Leave\n\nThirty.", folder="hr"))
+    await library.items.edit(note.item, EditRequest(text="# Leave\n\nForty.", folder="old"))
+    # An edit that another machine made before it knew of the move.
+    await library.items.edit(note.item, EditRequest(text="# Leave\n\nTen.", folder="hr", base=note.id))
+    assert await folders(anna.daemon) == {"Leave": "/old"}
+    await done(library.collections.move(MoveRequest("hr", note.item)))
+    assert await folders(anna.daemon) == {"Leave": "/hr"}
+
+
+async def test_a_picture_of_its_own_is_back_in_the_tree_when_its_note_goes(anna, tmp_path):
+    items, path = anna.daemon.library.items, write(tmp_path, {"map.svg": PICTURE}) / "map.svg"
+    picture = await items.publish(PublishRequest(path=str(path), title="Map"))
+    note = await items.publish(PublishRequest(text=f"# Way\n\n![](pkn:{picture.item})"))
+    await items.retract(note.item)
+    assert await folders(anna.daemon) == {"Map": "/"}
+
+
 async def test_a_zip_keeps_its_folders(anna, tmp_path):
     archive = shutil.make_archive(str(tmp_path / "book"), "zip", write(tmp_path / "book", FILES))
-    await imported(anna, tmp_path / archive)
+    await imported(anna, tmp_path / archive, folder_names=False)
+    assert set((await folders(anna.daemon)).values()) == {"/"}
+    await imported(anna, tmp_path / archive, folder_names=True)
     assert await folders(anna.daemon) == TREE
 
 

@@ -91,6 +91,16 @@ def refresh_place(db: sqlite3.Connection, cid: Cid) -> None:
     _attach_pictures(db, _pictures_about(record, item))
 
 
+def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
+    """List the attached pictures that a version links to. Without it they may be items of their own."""
+    rows = db.execute(
+        "SELECT item FROM link CROSS JOIN record ON item = target"
+        " CROSS JOIN place ON place.record = record.rowid WHERE link.record = ? AND picture AND attached",
+        (row,),
+    )
+    return [item for (item,) in rows]
+
+
 def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count each author's shown items, without attachments."""
     attached = dict(db.execute("SELECT owner, count(*) FROM place WHERE attached GROUP BY owner"))

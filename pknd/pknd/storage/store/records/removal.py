@@ -11,6 +11,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import IN_FILE, file_unneeded
 from pknd.storage.store.index.index import remove_document
 from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.places import pictures_attached_by
 from pknd.storage.store.records.remarks import refresh_remarks
 from pknd.storage.store.records.sums import PeriodRow, take_from_sum
 from pknd.storage.store.records.versions import refresh_item
@@ -86,7 +87,7 @@ def _remove(
     record = held.record
     if record.is_item:
         remove_document(db, rowid)
-        items.add(record.item_id)
+        items.update([record.item_id], pictures_attached_by(db, rowid))
         blocks.update(cid for (cid,) in db.execute("SELECT cid FROM block_use WHERE record = ?", (rowid,)))
     elif record.kind in ABOUT_KINDS:
         remarks.append(record)
