@@ -29,6 +29,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.relinking import targets_of
 from pknd.transfer.importing.signing_order import signing_order
 from pknd.transfer.importing.survey import Survey, failure
@@ -67,7 +68,7 @@ class BatchWriter:
         pool: AnalysisPool,
         survey: Survey,
         plans: Mapping[int, Plan],
-        paths: Mapping[int, str],
+        placing: Placing,
         *,
         traces: bool,
     ) -> None:
@@ -76,7 +77,7 @@ class BatchWriter:
         self._pool = pool
         self._survey = survey
         self._plans = plans
-        self._paths = paths
+        self._placing = placing
         self._traces = traces
         self._run: int | None = None
         self._handles: dict[int, bytes] = {}
@@ -143,7 +144,8 @@ class BatchWriter:
             try:
                 one = self._publisher.described(survey.captured(number))
                 is_new_file = plan.source is None and plan.file.path == path
-                captured[number] = survey.folders.filed(path, one) if is_new_file else one
+                is_tagged = is_new_file and number not in self._placing.nameless
+                captured[number] = survey.folders.filed(path, one) if is_tagged else one
             except DomainError as error:
                 self.done.failed[number] = failure(path, error)
         drafts = store.read_now(
@@ -170,7 +172,7 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
-            draft = replace(draft, path=self._paths.get(number))
+            draft = replace(draft, path=self._placing.paths.get(number))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             if self._plans[number].as_page and draft.captured.kind is ItemKind.NOTE:

@@ -172,7 +172,7 @@ class Importer:
             pool,
             survey,
             planned.new,
-            planned.placing.paths,
+            planned.placing,
             traces=request.keep_metadata,
         )
         done, linked = writer.done, 0

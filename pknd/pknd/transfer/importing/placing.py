@@ -41,12 +41,14 @@ class Placing:
     """`paths` are for the files that are written, by number, and `moves` for the items of unchanged ones.
 
     `shared` are the paths that others get. `unasked` and `doubled`: as in ImportSummary.
+    `nameless` are the files whose folders the user has declined to name.
     """
 
     paths: dict[int, str] = field(default_factory=dict)
     moves: dict[Cid, str] = field(default_factory=dict)
     tops: dict[Path, ImportTop] = field(default_factory=dict)
     shared: set[str] = field(default_factory=set)
+    nameless: set[int] = field(default_factory=set)
     unasked: list[str] = field(default_factory=list)
     doubled: list[FileNote] = field(default_factory=list)
     notes: list[FileNote] = field(default_factory=list)
@@ -102,13 +104,15 @@ class Placer:
 
     def _place_below(self, root: Path | None, groups: _Groups) -> None:
         into = self._into if root is None else self._decide(root, groups)
-        if into is None:
-            return
-        export = self._exports.get(root) if root else None
+        export, names = self._exports.get(root) if root else None, self._request.folder_names
         for (folder, audience), group in groups.items():
             refusals = self._refusals(folder if export is None else export.file)
-            names = self._request.folder_names
-            if root and (refusals <= self._given if names else names is None and not refusals):
+            is_declined = names is False or bool(refusals - self._given if names else refusals)
+            if is_declined:
+                self._placing.nameless.update(group)
+            if into is None:
+                continue
+            if root and not is_declined:
                 below = folder.relative_to(root).parts
                 flat = into if refusals else None
                 self._place(group, self._fitted(folder, into, below), below, audience, flat=flat)

@@ -15,7 +15,7 @@ from tests.support.folders import imported, write
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, befriend, join, meet, until_read
 from tests.support.moves import PICTURE
-from tests.support.page import anna, browser_of
+from tests.support.page import anna
 
 __all__ = ["anna"]
 
@@ -77,8 +77,9 @@ async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
 
 
 async def test_a_refusal_holds_for_a_subfolder_and_below_another_folder_of_the_tree(anna, tmp_path):
-    book = write(tmp_path / "book", FILES)
+    book = write(tmp_path / "book", FILES | {".obsidian/app.json": "{}"})
     await imported(anna, book, folder="a", folder_names=False)
+    assert (await seen(anna.daemon, "Tax")).tags == ()
     assert set((await folders(anna.daemon)).values()) == {"/a"}
     await imported(anna, book, folder="b")
     assert set((await folders(anna.daemon)).values()) == {"/b"}
@@ -109,7 +110,7 @@ async def test_a_second_machine_goes_on_with_the_tree_and_with_a_refusal(anna, t
 
 async def test_a_removed_member_moves_nothing(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
-    async with member.running() as ben, browser_of(ben) as browser:
+    async with member.running() as ben:
         await befriend(anna, member)
         await ann.social.circles.new("team", CircleRequest(("Ben",)))
         await imported(anna, write(tmp_path / "book", FILES), audience="team", pages=True)
@@ -119,8 +120,8 @@ async def test_a_removed_member_moves_nothing(anna, tmp_path):
         item = (await seen(ben, "Leave")).item
         await ann.social.circles.remove("team", CircleRequest(("Ben",)))
         await until("the removal", lambda: not ben.library.collections.circle_names())
-        assert "Thirty days" in (await browser.get(f"/items/{item}"))[1]
-        assert "stays where it was" in (await browser.send(f"/move?item={item}", folder="y"))[1]
+        assert await ben.library.collections.branch_of(item, limit=1) is not None
+        assert (await done(ben.library.collections.move(MoveRequest("y", item)))).moved == 0
         assert await folders(ann, "team") == TREE | {"Tax": "/x"}
 
 
