@@ -21,10 +21,12 @@ from pknd.formats.capture.comments import (
     MARKDOWN,
     MARKS,
     comment_spans,
+    comments_in,
     without_comments,
     without_spans,
 )
 from pknd.formats.capture.files import shown
+from pknd.formats.capture.front_matter import read_front_matter
 from pknd.formats.capture.media import text_type
 from pknd.formats.capture.regular_files import open_regular
 from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
@@ -132,9 +134,24 @@ def with_earlier_comments(
         return text
     # A comment that has come to lie in code would be published with the next edit.
     for places in (sorted(moved, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in moved]):
-        if split(whole := inserted(shared, places), kind)[0] == shared:
-            return whole.decode("utf-8", "replace")
+        whole = (data := inserted(shared, places)).decode("utf-8", "replace")
+        if split(data, kind)[0] == shared and stays_hidden(whole, [whole], kind):
+            return whole
     return text
+
+
+def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
+    """Tell whether a text can be published without showing a comment of those that it was made from.
+
+    Other people's lines can turn a comment into code, also once the front matter is taken off.
+    """
+    comments = {comment for source in sources for comment in comments_in(source, media_type)}
+    if not comments:
+        return True
+    body = read_front_matter(text).body if media_type == MARKDOWN else text
+    after, *before = (without_comments(one, media_type) for one in (body, *sources))
+    lines = {line.strip() for comment in comments for line in comment.split("\n")} - {""}
+    return all(after.count(line) <= sum(one.count(line) for one in before) for line in lines)
 
 
 def _moved(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
+from pknd.library.authoring.hidden import stays_hidden
 from pknd.library.authoring.joined import Joined, join, joined_heads
 from pknd.library.authoring.references import current_version, find_item
 from pknd.library.authoring.successors import named_versions
@@ -37,9 +38,10 @@ def rebased(
     if now is None or now.ids == then.ids or request.path is not None:
         return asked
     before = then.own_text(db, files, me)
-    text = merge_cleanly(before, now.own_text(db, files, me), before if asked.text is None else asked.text)
+    sides = (before, now.own_text(db, files, me), before if asked.text is None else asked.text)
+    text = merge_cleanly(*sides)
     title, is_disputed = merge_values(then.title, [now.title, request.title or then.title])
-    if text is None or is_disputed:
+    if text is None or is_disputed or not stays_hidden(text, sides[1:], now.media_type):
         return asked
     tags = None if request.tags is None else merge_tags(then.tags, [now.tags, request.tags])
     return _whole(db, files, replace(request, text=text, title=request.title and title, tags=tags), now, me)
