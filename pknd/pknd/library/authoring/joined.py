@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import cache
 
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -19,6 +20,10 @@ from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.versions import head_times
+
+_KEPT_MERGES, _KEPT_CHARS = 256, 2 * SHOWN_TEXT_BYTES
+_merges: dict[tuple[object, ...], str | None] = {}
+"""Recent results. A merge can take seconds, and every view, list and line of news needs it."""
 
 
 @value_class
@@ -70,13 +75,15 @@ def join(
     types = {_text_type(one) for one in wanted}
     if len(types) != 1 or (media_type := types.pop()) is None or len(wanted) > REPLACES:
         return None
-    known = {one.record.id: one for one in versions(db, wanted[0].record.item_id)}
+    found = versions(db, wanted[0].record.item_id) if len(wanted) > 1 else wanted
+    known, missing = {one.record.id: one for one in found}, set[Cid]()
 
     @cache
     def text_of(cid: Cid) -> str | None:
         if (held := known.get(cid)) is None or _text_type(held) is None:
             return None
         if (text := read_text(db, files, held, most=SHOWN_TEXT_BYTES)) is None:
+            missing.add(cid)
             on_missing(held)
         return text
 
@@ -87,17 +94,29 @@ def join(
     if None in [text_of(cid) for cid in ids]:
         return None
     ancestry = Ancestry({cid: one.record.replaces for cid, one in known.items()})
+    key = (id(files), len(known), *ids)
     try:
-        merged = merge_versions(ancestry, ids, text_of, age=age, name=lambda _: "").merged
-    except TooDifferent:
-        return None
+        text = _merges[key]
+    except KeyError:
+        text = None
+        with suppress(TooDifferent):
+            merged = merge_versions(ancestry, ids, text_of, age=age, name=lambda _: "").merged
+            text = None if merged.conflicts else merged.text
+        if len(ids) > 1 and not missing:
+            _keep(key, text)
     base = common_base(db, ancestry, wanted)
     bodies = [body for cid in ids if isinstance(body := known[cid].record.body, Item)]
     title, is_disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
-    if merged.conflicts or is_disputed:
+    if text is None or is_disputed:
         return None
     tags = merge_tags(() if base is None else base.tags, [one.tags for one in bodies])
-    return Joined(tuple(known[cid] for cid in reversed(ids)), merged.text, title, tags, media_type)
+    return Joined(tuple(known[cid] for cid in reversed(ids)), text, title, tags, media_type)
+
+
+def _keep(key: tuple[object, ...], text: str | None) -> None:
+    if len(_merges) >= _KEPT_MERGES or sum(len(one or "") for one in _merges.copy().values()) > _KEPT_CHARS:
+        _merges.clear()
+    _merges[key] = text
 
 
 def common_base(db: sqlite3.Connection, ancestry: Ancestry[Cid], later: Sequence[Held]) -> Item | None:
