@@ -10,7 +10,7 @@ from itertools import islice
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
-from pkn_protocol.records.model import Comment
+from pkn_protocol.records.model import Comment, Item
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import (
@@ -37,7 +37,11 @@ def verdicts_on(
     rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
     if not rows:
         return ()
-    base = set(shown or _read_as_one(db, held))
+    origins = {
+        one.record.id: line[-1].record.id
+        for line in (_moves(db, cid) for cid in shown or _read_as_one(db, held))
+        for one in line
+    }
     newest: dict[AuthorId, Verdict] = {}
     for one in sorted(
         map(held_of_row, rows), key=lambda one: (_time(db, one), one.record.time), reverse=True
@@ -54,7 +58,7 @@ def verdicts_on(
                 break
         elif not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
-            and set(body.base) == base
+            and set(map(origins.get, body.base)) == set(origins.values())
             and (author in view.neighbours or record.audience in view.circles)
         ):
             continue
@@ -69,6 +73,22 @@ def verdicts_on(
             answer=answer,
         )
     return tuple(newest.values())
+
+
+def _moves(db: sqlite3.Connection, version: Cid) -> list[Held]:
+    """List a version, and those before it that differ from it in their folder alone."""
+    found: list[Held] = []
+    held = get(db, version)
+    while held is not None and (not found or _is_move(held.record.body, found[-1].record.body)):
+        found.append(held)
+        held = get(db, held.record.replaces[0]) if held.record.replaces else None
+    return found
+
+
+def _is_move(old: object, new: object) -> bool:
+    if not (isinstance(old, Item) and isinstance(new, Item)):
+        return False
+    return old.path != new.path and (old.payload, old.title, old.url) == (new.payload, new.title, new.url)
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
@@ -125,12 +145,13 @@ def unconfirmed(
     def is_due(held: Held) -> bool:
         newest = next(iter(verdicts_on(db, held, view)), None)
         if newest is None:
-            return held.record.time < since
+            return (_moves(db, held.record.id) or [held])[-1].record.time < since
         return newest.mark == OUT_OF_DATE or newest.time < since
 
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE {clause}"  # noqa: S608
-        f" AND ((kind IN ('note', 'page') AND time < ?) OR item IN (SELECT item FROM record WHERE {_MARKED}))"
+        f" AND ((kind IN ('note', 'page') AND (time < ? OR id <> item))"
+        f" OR item IN (SELECT item FROM record WHERE {_MARKED}))"
         " AND kind <> 'question' AND NOT EXISTS (SELECT 1 FROM record AS other WHERE other.item = record.item"
         " AND +other.head AND other.shown AND (other.time, other.id) > (record.time, record.id))"
         " ORDER BY record.time DESC, record.rowid DESC",
