@@ -149,7 +149,7 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "retract it, and make a new one"
             )
         return comment.id, EditRequest(text=text_from_editor(comment.text))
-    detail = with_whole_text(app, item, "edit")
+    detail = with_whole_text(app, item, "edit").for_editor()
     if detail.editing == NOT_AT_ALL:
         raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its circle")
     if detail.editing == BY_SUGGESTION and not suggest:

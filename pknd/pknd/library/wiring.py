@@ -102,7 +102,7 @@ class LibraryWing:
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "edits": self.pages.accepting.run,
+            "edits": lambda: self.pages.accepting.run(lambda: sync.progress().known > 0),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,

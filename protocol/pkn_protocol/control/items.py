@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
@@ -218,6 +218,16 @@ class Linked:
 
 
 @dataclass(frozen=True, slots=True)
+class WaitingEdits:
+    """A friend's page with the user's edits that its author has not taken in yet."""
+
+    text: str
+    title: str
+    tags: tuple[str, ...]
+    shown: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class ItemDetail:
     """The record's fields, what others said about the item, and its text.
 
@@ -317,6 +327,13 @@ class ItemDetail:
     mentions: tuple[Mention, ...] = ()
     verdicts: tuple[Verdict, ...] = ()
     """The marks on this very text, newest first."""
+    waiting: WaitingEdits | None = None
+    """The user's next edit goes on from this."""
+
+    def for_editor(self) -> ItemDetail:
+        if (waiting := self.waiting) is None:
+            return self
+        return replace(self, text=waiting.text, title=waiting.title, tags=waiting.tags, shown=waiting.shown)
 
 
 @dataclass(frozen=True, slots=True)

@@ -42,7 +42,7 @@ async def editable(face: Face, ref: str) -> ItemDetail:
         raise DomainError(
             ErrorCode.NOT_YOURS, "You cannot change it, because you are no longer in its circle."
         )
-    return item
+    return item.for_editor()
 
 
 async def _open(request: web.Request) -> web.StreamResponse:

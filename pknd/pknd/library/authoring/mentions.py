@@ -12,7 +12,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.comments import without_comments
@@ -23,7 +23,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row, versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")
@@ -88,6 +88,21 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
     if "@" not in text or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
+
+
+def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
+    """Keep the mentions of people who wrote on an item or are named in it, for a text by other people.
+
+    Any further key would tell the writer whom the user trusts.
+    """
+    known = {me}
+    for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
+        record = held_of_row(row).record
+        if isinstance(record.body, Item):
+            known |= {record.author, *record.body.mentions}
+        elif isinstance(record.body, Comment):
+            known.add(record.author)
+    return replace(body, mentions=tuple(one for one in body.mentions if one in known))
 
 
 def _with_title(item: Item, text: str) -> str:

@@ -42,7 +42,7 @@ from pknd.library.authoring.link_tables import (
 from pknd.library.authoring.link_targets import hrefs_of
 from pknd.library.authoring.link_titles import Origin
 from pknd.library.authoring.media import described, keep_text
-from pknd.library.authoring.mentions import with_mentions
+from pknd.library.authoring.mentions import with_known_mentions, with_mentions
 from pknd.library.authoring.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.authoring.web_pages import with_page, with_page_of
 from pknd.social.people.service import People
@@ -237,6 +237,8 @@ class Publisher:
         )
         body = self._with_links(self._with_page(self._with_lasting(body, draft), draft), draft)
         body = with_mentions(body, captured, draft.audience, self.people)
+        if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
+            body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
         audience = None if epoch is None else draft.audience
         record, wire = self._sign(
             captured.kind.value,

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, Patch, patch_of
-from pkn_protocol.text.patches import hunks_of
+from pkn_protocol.text.merge import merge_tags
+from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
+from pknd.library.authoring.joined import Joined
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.remarks import own_remarks
 
 OPEN = "open"
+_DIFF_CHARS = 512 * 1024
+"""Of one person's newest suggestions on an item. A patch can unpack to 500 times its size."""
 
 
 @value_class
@@ -33,15 +39,34 @@ class Suggested:
 
 def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
     """Pick the suggestions from comments on one item."""
-    found = [
-        (one.record, one.record.body.base, patch)
-        for one in comments
-        if isinstance(one.record.body, Comment)
-        and (patch := patch_of(one.record))
-        and hunks_of(patch.diff) is not None
-    ]
+    found, used = [], Counter[AuthorId]()
+    for record in (one.record for one in reversed(comments)):
+        if (
+            isinstance(record.body, Comment)
+            and used[record.author] < _DIFF_CHARS
+            and (patch := patch_of(record))
+        ):
+            used[record.author] += len(patch.diff)
+            if hunks_of(patch.diff) is not None:
+                found.append((record, record.body.base, patch))
     decided = decisions_on(db, comments[0].record.item_id) if found else {}
-    return [Suggested(record, base, patch, decided.get(record.id)) for record, base, patch in found]
+    return [Suggested(record, base, patch, decided.get(record.id)) for record, base, patch in reversed(found)]
+
+
+def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
+    """Find the edits that a friend sent to the owner of a page, oldest first."""
+    sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
+    return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
+
+
+def with_edits(base: Joined, edits: Sequence[Suggested]) -> Joined | None:
+    """Apply edits one after the other; None if one does not fit. Blocking."""
+    for patch in (one.patch for one in edits):
+        if (text := patched(base.text, patch.diff)) is None:
+            return None
+        tags = merge_tags(patch.tags_removed, [base.tags, patch.tags_added])
+        base = replace(base, text=text, title=patch.title or base.title, tags=tags)
+    return base
 
 
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:

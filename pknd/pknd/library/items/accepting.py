@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.control.comments import Comment as CommentShape
@@ -14,6 +15,7 @@ from pkn_protocol.control.pages import Merged, MergeRequest
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
@@ -29,7 +31,7 @@ from pknd.library.authoring.joined import Joined
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.references import current_version, find_record
 from pknd.library.authoring.successors import is_own
-from pknd.library.authoring.suggestions import OPEN, Suggested, suggestions_among
+from pknd.library.authoring.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
 from pknd.library.items.joined import fetch_current, fetch_joined
 from pknd.library.items.service import Items
 from pknd.library.items.texts import check_marks, compared
@@ -39,6 +41,9 @@ from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
 
 _FETCH_SECONDS = 10.0
+_CATCH_UP_SECONDS = 30
+_RETRY_SECONDS = 60.0
+"""No record tells that a friend who has the files of an edit is online again."""
 
 
 class Accepting:
@@ -54,10 +59,13 @@ class Accepting:
         self._seen: dict[Cid, tuple[int, int]] = {}
         """For each page, the count and the last row of its records when it was looked at."""
 
-    async def accept(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
+    async def accept(
+        self, ref: str, request: MergeRequest, *, timeout_s: float, waits: bool = False
+    ) -> Merged:
         """Publish a suggestion as the next version; while it conflicts with later edits nothing is written.
 
         A text that was merged by hand comes with the versions that it was made from, in `others`.
+        `waits`: refuse it while it shows an item that has not arrived.
         """
         store = self._env.store
         async with self._deciding:
@@ -85,7 +93,7 @@ class Accepting:
                 text = found.text
             else:
                 check_marks(text, [now.text])
-            published = await self._publish(one, now, text, request.title)
+            published = await self._publish(one, now, text, request.title, waits=waits)
             await self._reply(
                 one, now.versions[0], ACCEPTED, () if published.unchanged else (parse_cid(published.id),)
             )
@@ -108,35 +116,41 @@ class Accepting:
     def look_for_work(self) -> None:
         self._woken.set()
 
-    async def run(self) -> None:
+    async def run(self, catching_up: Callable[[], bool]) -> None:
         """Accept friends' edits that fit. The others wait for the owner, as suggestions."""
-        store = self._env.store
+        store, is_waiting = self._env.store, False
         while True:
-            await self._woken.wait()
+            await self._woken.wait(_RETRY_SECONDS if is_waiting else None)
             await store.pause.wait()
+            # After a restore, the decision on an edit can come later than the edit.
+            for _ in range(_CATCH_UP_SECONDS):
+                if not catching_up():
+                    break
+                await asyncio.sleep(1)
             seen, due = await store.read(self._due)
-            for cid in due:
+            for record in due:
+                ref = cid_text(record.id)
                 try:
-                    await self.accept(cid_text(cid), MergeRequest(), timeout_s=_FETCH_SECONDS)
+                    await self.accept(ref, MergeRequest(), timeout_s=_FETCH_SECONDS, waits=True)
                 except DomainError as error:
-                    log.event("edit.not_accepted", LogLevel.WARNING, comment=cid_text(cid), error=error.code)
                     if error.code == ErrorCode.UNREACHABLE:
-                        # Its files may come later.
-                        seen = {}
-            self._seen = seen
+                        seen.pop(record.item_id, None)
+                    else:
+                        log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
+            self._seen, is_waiting = seen, any(record.item_id not in seen for record in due)
 
-    def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Cid]]:
+    def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
         keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)
         rows = db.execute(
-            "SELECT item, count(*), max(rowid) FROM record WHERE item IN ("
+            "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
             " SELECT item FROM record WHERE kind = 'comment' AND audience = ?"
             " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
             ") GROUP BY item HAVING max(kind = 'page')",
-            (circle_of_one(keys.author),),
+            (self._env.now() + MOST_AHEAD_MS, circle_of_one(keys.author)),
         )
         seen = {Cid(item): (count, last) for item, count, last in rows}
         due = [
-            one.record.id
+            one.record
             for item in seen
             if seen[item] != self._seen.get(item)
             and (head := current_version(db, item)) is not None
@@ -164,9 +178,12 @@ class Accepting:
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
         bases = [held for held in found if held.record.id in one.base]
-        then = now
-        if len(bases) == len(one.base):
-            then = await fetch_joined(store, self._items.contents, bases, timeout_s) or now
+        sent = await store.read(partial(edits_by, item=one.record.item_id, author=one.record.author))
+        earlier, then = [sent[cid] for cid in one.base if cid in sent], now
+        if len(bases) + len(earlier) == len(one.base) and (
+            read := await fetch_joined(store, self._items.contents, bases, timeout_s)
+        ):
+            then = await asyncio.to_thread(with_edits, read, earlier) or now
         wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
         if wanted is None:
             raise DomainError(
@@ -176,7 +193,9 @@ class Accepting:
             )
         return await compared(partial(merge_texts, then.text, now.text, wanted, ("now", "suggested")))
 
-    async def _publish(self, one: Suggested, now: Joined, text: str, title: str | None) -> Published:
+    async def _publish(
+        self, one: Suggested, now: Joined, text: str, title: str | None, *, waits: bool
+    ) -> Published:
         store, me, patch = self._env.store, self._env.keys.author, one.patch
         title = title or patch.title or now.title
         tags = merge_tags(patch.tags_removed, [now.tags, patch.tags_added])
@@ -184,10 +203,10 @@ class Accepting:
             return await self._items.told(now.versions[0].record, (), unchanged=True)
         whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
         change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
-        sent = await self._items.attaching.from_friend(one, now.text, change)
+        sent = await self._items.attaching.from_friend(one, now.text, change, waits=waits)
         published = await self._items.edit(cid_text(one.record.item_id), sent.request, is_suggested=True)
         await sent.publish_files()
-        return published
+        return replace(published, warnings=(*sent.notes, *published.warnings))
 
     async def _reply(self, one: Suggested, head: Held, mark: str, version: tuple[Cid, ...]) -> None:
         await self._publisher.write_record(

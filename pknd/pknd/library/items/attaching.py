@@ -42,6 +42,9 @@ from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
+_FILES_FOLLOW_MS = 30_000
+"""Files are sent after their text. A link that leads nowhere for longer is taken for none of them."""
+_FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
 
 
 @value_class
@@ -62,6 +65,7 @@ class Attaching:
 
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store = env.store
+        self._now = env.now
         self._publisher = publisher
         self._contents = contents
 
@@ -122,29 +126,46 @@ class Attaching:
             request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
         return WithFiles(request, tuple(uploads), tuple(notes))
 
-    async def from_friend(self, suggested: Suggested, before: str, request: EditRequest) -> WithFiles:
+    async def from_friend(
+        self, suggested: Suggested, before: str, request: EditRequest, *, waits: bool
+    ) -> WithFiles:
         """Copy the files that a friend sent to the author alone, so that all readers get them.
 
         Raises:
-            DomainError: a file has not arrived.
+            DomainError: a file has not arrived, or they are too large together.
         """
         text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
         if (suggestion := suggested.record).audience != only_me:
             return WithFiles(request)
-        uploads = {}
-        for name in await asyncio.to_thread(embedded_names, text):
-            if name in before or name not in suggested.patch.diff or (cid := named_item(name)) is None:
+        named, shown = await asyncio.to_thread(lambda: (names_in(text), embedded_names(text)))
+        came = await self._store.read(partial(get, cid=suggestion.id))
+        is_fresh = came is not None and abs(self._now() - came.received) < _FILES_FOLLOW_MS
+        files: dict[str, Record] = {}
+        notes: tuple[str, ...] = ()
+        for name in named:
+            if name not in suggested.patch.diff or name in before or (cid := named_item(name)) is None:
                 continue
-            if (held := await self._store.read(partial(get, cid=cid))) is None:
-                raise DomainError(
-                    ErrorCode.UNREACHABLE, "a file of this change has not arrived", "try it later"
-                )
-            file = held.record
-            is_sent = (file.author, file.audience) == (suggestion.author, only_me) and ATTACHED in file.extra
-            if is_sent and _size(file) <= MOST_COPIED_BYTES:
-                uploads[name] = await self._copy(cid_text(cid), cid_text(suggestion.item_id))
-        text = await asyncio.to_thread(with_ids, text, {name: one.item for name, one in uploads.items()})
-        return WithFiles(replace(request, text=text), tuple(uploads.values()))
+            if (held := await self._store.read(partial(get, cid=cid))) is not None:
+                file = held.record
+                if (file.author, file.audience) == (suggestion.author, only_me) and ATTACHED in file.extra:
+                    files[name] = file
+            elif name in shown or (waits and is_fresh):
+                if waits:
+                    raise DomainError(ErrorCode.UNREACHABLE, "a file of this change has not arrived")
+                notes = ("it shows an item that you do not have, so other readers may miss it too",)
+        sizes = {file.id: _size(file) for file in files.values()}
+        # All copies are in memory until the text is written.
+        if sum(sizes.values()) > _FRIENDS_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_LARGE,
+                "the files of this change are too large together",
+                "ask for fewer at once",
+            )
+        uploads = {cid: await self._copy(cid_text(cid), cid_text(suggestion.item_id)) for cid in sizes}
+        text = await asyncio.to_thread(
+            with_ids, text, {name: uploads[one.id].item for name, one in files.items()}
+        )
+        return WithFiles(replace(request, text=text), tuple(uploads.values()), notes)
 
     async def _copy(self, file: str, item: str) -> Upload:
         content = await self._contents.payload(file, timeout_s=_FETCH_SECONDS)

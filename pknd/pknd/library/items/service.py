@@ -179,7 +179,8 @@ class Items:
             request = await self.mentions.publishable(request, ref)
         view = self._people.view
         if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
-            return await suggest(self._env, self._publisher, self.contents, named, request)
+            sent = await suggest(self._env, self._publisher, self.contents, named, request)
+            return replace(sent, warnings=(*sent.warnings, *filter(None, [self._clock_warning()])))
         request = await store.read(lambda db: rebased(db, store.files, ref, request, me))
         going = await store.read(lambda db: continued(db, ref, request, me))
         held, item = going.held, going.item

@@ -9,7 +9,7 @@ from os.path import commonprefix
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
 from pkn_protocol.records.ids import cid_text
-from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.limits import MENTIONS, TITLE_BYTES
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.suggestions import HEADING, Patch, pack_patch
 from pkn_protocol.text.matching import TooDifferent
@@ -19,11 +19,18 @@ from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.excerpts import clipped
 from pknd.library.authoring.edit import edited
 from pknd.library.authoring.joined import Joined
-from pknd.library.authoring.mentions import comment_mentions, without_petnames
+from pknd.library.authoring.mentions import (
+    Readers,
+    mention_warnings,
+    mentioned,
+    readers_of,
+    without_petnames,
+)
 from pknd.library.authoring.publisher import Publisher
 from pknd.library.authoring.remarks import audience_of_remark
 from pknd.library.authoring.secret_check import check_secret
 from pknd.library.authoring.successors import named_versions
+from pknd.library.authoring.suggestions import edits_by, with_edits
 from pknd.library.items.content_reader import ContentReader
 from pknd.library.items.joined import fetch_current, fetch_joined
 from pknd.social.trust.audiences import audience_label
@@ -52,12 +59,16 @@ async def suggest(
     if owner == view.me:
         raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
     _check_request(request)
-    if named := request.shown or (() if request.base is None else (request.base,)):
+    sent = await store.read(
+        lambda db: {cid_text(cid): one for cid, one in edits_by(db, item, view.me).items()}
+    )
+    earlier = [sent[one] for one in request.shown if one in sent]
+    if named := [one for one in request.shown or (request.base,) if one and one not in sent]:
         bases = await store.read(lambda db: named_versions(db, item, named))
         base = await fetch_joined(store, contents, bases, _FETCH_SECONDS)
     else:
         base = await fetch_current(store, contents, item, _FETCH_SECONDS)
-    if base is None:
+    if base is None or (base := await asyncio.to_thread(with_edits, base, earlier)) is None:
         raise DomainError(
             ErrorCode.CONFLICT,
             "a change needs a text that is here and not too long",
@@ -69,13 +80,10 @@ async def suggest(
             request = replace(request, text=old.text, title=request.title or old.title)
     audience = await store.read(lambda db: audience_of_remark(db, held, view))
     request = replace(request, message=without_petnames(view, request.message))
-    keys, unreached = await store.read(
-        lambda db: comment_mentions(db, view, item, without_comments(request.message))
-    )
-    body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience)
-    record, _ = await publisher.write_record(
-        "comment", replace(body, mentions=keys), audience=audience, item=item
-    )
+    people = await store.read(lambda db: readers_of(db, view, item))
+    body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
+    body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
+    record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
     name, readers = view.name(owner)[0], held.record.audience or PUBLIC
     waits = (
         f"your suggestion waits for {name} to accept it; all readers of the text can see it"
@@ -90,7 +98,7 @@ async def suggest(
         0,
         audience_label(view, readers),
         cid_text(item),
-        warnings=(waits, *notes, *unreached),
+        warnings=(waits, *notes),
     )
 
 
@@ -111,7 +119,12 @@ def _check_request(request: EditRequest) -> None:
 
 
 def _comment(
-    env: Environment, publisher: Publisher, base: Joined, request: EditRequest, audience: str
+    env: Environment,
+    publisher: Publisher,
+    base: Joined,
+    request: EditRequest,
+    audience: str,
+    readers: Readers,
 ) -> tuple[Comment, tuple[str, ...]]:
     """Make the comment, and say what it leaves out; blocking."""
     held = base.versions[0]
@@ -135,7 +148,9 @@ def _comment(
     try:
         patch = Patch(
             diff_of(base.text, text),
-            None if new.title in (base.title, item.title) else clipped(new.title, TITLE_BYTES),
+            None
+            if new.title == base.title or (new.title == item.title and not request.title)
+            else clipped(new.title, TITLE_BYTES),
             tuple(tag for tag in tags if tag not in base.tags),
             tuple(tag for tag in base.tags if tag not in tags),
         )
@@ -145,9 +160,21 @@ def _comment(
         raise DomainError(ErrorCode.CONFLICT, "you changed nothing, so nothing was sent")
     if (packed := pack_patch(replace(patch, is_edit=not request.suggest))) is None:
         raise too_large
-    words = f"{without_comments(request.message).strip()}\n\n{HEADING}\n\n{_in_words(patch)}".strip()
-    notes = () if text == typed else ("hidden comments are left out of it, and not kept",)
-    return Comment(held.record.id, words, base=base.ids, patch=packed), notes
+    message, view = without_comments(request.message).strip(), publisher.people
+    words = f"{message}\n\n{HEADING}\n\n{_in_words(patch)}".strip()
+    notes = [] if text == typed else ["hidden comments are left out of it, and not kept"]
+    # The owner looks up no names for the writer, who would learn whom the owner knows.
+    told, warned = mentioned(view, base.text, readers), mention_warnings(view, base.text, readers)
+    keys = [
+        *mentioned(view, message, readers),
+        *(one for one in mentioned(view, text, readers) if one not in told),
+    ]
+    notes += mention_warnings(view, message, readers)
+    notes += [one for one in mention_warnings(view, text, readers) if one not in warned]
+    comment = Comment(
+        held.record.id, words, mentions=tuple(dict.fromkeys(keys))[:MENTIONS], base=base.ids, patch=packed
+    )
+    return comment, tuple(dict.fromkeys(notes))
 
 
 def _in_words(patch: Patch) -> str:

@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.comments import Comment, SuggestedChange
-from pkn_protocol.control.items import Contributor, ItemDetail
+from pkn_protocol.control.items import THROUGH_AUTHOR, Contributor, ItemDetail, TextState, WaitingEdits
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.suggestions import ACCEPTED, HEADING
 from pknd.library.authoring.editors import accepting_device, way_to_edit
+from pknd.library.authoring.joined import Joined
 from pknd.library.authoring.successors import is_own
-from pknd.library.authoring.suggestions import suggestions_among
+from pknd.library.authoring.suggestions import OPEN, edits_by, suggestions_among, with_edits
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 
@@ -47,10 +49,25 @@ def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: P
             credited.setdefault(
                 one.author, Contributor(one.author, one.author_name, one.author_claimed, one.own)
             )
+    way = way_to_edit(db, held, view)
     return replace(
         detail,
         contributors=tuple(credited.values()),
-        editing=way_to_edit(db, held, view),
+        editing=way,
+        waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
         decides=is_own(db, held, view.me),
         friends_edit=accepting_device(db, held) is not None,
     )
+
+
+def _waiting(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> WaitingEdits | None:
+    if detail.text is None or detail.text_state is not TextState.WHOLE:
+        return None
+    page, shown = (
+        Joined((held,), detail.text, detail.title, detail.tags, detail.media_type or ""),
+        detail.shown,
+    )
+    for cid, one in edits_by(db, held.record.item_id, view.me).items():
+        if one.state == OPEN and len(shown) < REPLACES and (changed := with_edits(page, [one])):
+            page, shown = changed, (*shown, cid_text(cid))
+    return None if shown == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown)

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Comment, Item
 from pknd.storage.store.news.unread import was_seen
 from pknd.storage.store.records.lookup import Held, get, get_row, versions
-from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.remarks import name_of, remarks_named, remarks_on
 
 
 def mentions(held: Held, me: AuthorId) -> bool:
@@ -23,7 +23,9 @@ def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     if not isinstance(body := held.record.body, Item):
         return not was_seen(db, [one for one in other_wordings(db, held) if mentions(one, me)])
     others = (one for item in (held.record.item_id, *body.was) for one in versions(db, item))
-    return not any(one.shown and one.rowid < held.rowid and mentions(one, me) for one in others)
+    comments = remarks_on(db, held.record.item_id, now=held.received).comments
+    changes = (one for one in comments if isinstance(one.record.body, Comment) and one.record.body.patch)
+    return not any(one.shown and one.rowid < held.rowid and mentions(one, me) for one in (*others, *changes))
 
 
 def other_wordings(db: sqlite3.Connection, remark: Held) -> list[Held]:

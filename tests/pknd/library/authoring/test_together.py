@@ -8,8 +8,16 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import Merged, MergeRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.verdicts import STILL_TRUE
+from pkn_protocol.records.ids import parse_cid
 from pknd.daemon import Daemon
-from tests.support.authoring import TEXT, friends, has_states, reaches, reads, refused, seen
+from pknd.faces.control.edit_bases import EditBases
+from pknd.library.authoring.filing import file_items
+from pknd.library.authoring.verdicts import YEAR_MS
+from tests.support.authoring import TEXT, finds, friends, has_states, reaches, reads, refused, seen
+from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, befriend, join, meet, until_same_state
 
@@ -129,3 +137,111 @@ async def test_an_accepted_suggestion_outlasts_changes_of_the_file(tmp_path: Pat
             assert (shown.text, len(shown.heads), shown.links) == (HOT.replace("daily", often) + link, 1, ())
         await ann.library.pages.drop_old(note.id)
         assert "2 current versions" in (await publish(TEXT)).warnings[0]
+
+
+async def test_a_client_that_names_one_base_can_change_all_that_it_read(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as ann:
+        items, bases = ann.library.items, EditBases()
+        page = await items.publish(PublishRequest(text="- tea\n"))
+        for entry in ("milk", "jam"):
+            await items.edit(page.id, EditRequest(text=f"- tea\n- {entry}\n", base=page.id))
+        bases.note(read := await seen(ann, page.id))
+        await items.edit(read.id, bases.completed(EditRequest(text="- tea\n- cream\n- jam\n", base=read.id)))
+        assert (await seen(ann, page.id)).text == "- tea\n- cream\n- jam\n"
+
+
+async def test_lines_of_others_turn_no_hidden_comment_into_code(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        items, secret = ann.library.items, TEXT.replace("warm.", "warm. %%psst%%")
+        page = await items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        await reaches(ben, page)
+        await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text=f"```\n{TEXT}```\n")))
+        await reaches(ben, await items.edit(page.id, EditRequest(text=secret, shown=(page.id,))))
+        assert (await seen(ben, page.id)).text == f"```\n{TEXT}```\n"
+
+        page = await items.publish(PublishRequest(text=secret, kind=Kind.PAGE))
+        await reaches(ben, page)
+        nested = f"---\na: b\n---\n---\nc: |\n ```\n---\n```\n{TEXT}"
+        await ben.library.items.edit(page.id, EditRequest(text=nested))
+        await has_states(ann, page.id, "accepted")
+        shown = await seen(ann, page.id)
+        assert "psst" not in (shown.text or "") and shown.hidden_comments
+
+
+async def test_a_friend_goes_on_from_waiting_edits_and_learns_no_other_friend(tmp_path: Path) -> None:
+    ann, ben, cem = (Inside(name, tmp_path) for name in ("Ann", "Ben", "Cem"))
+    async with ben.running():
+        async with ann.running(), cem.running():
+            await befriend(ann, ben)
+            await befriend(ann, cem)
+            page = await ann.daemon.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE))
+            await reaches(ben.daemon, page)
+        for old, new in (("230", "250"), ("250", "240"), ("daily", "daily, @Cem and @Ann")):
+            read = (await seen(ben.daemon, page.id)).for_editor()
+            text = (read.text or "").replace(old, new)
+            await ben.daemon.library.items.edit(page.id, EditRequest(text=text, shown=read.shown))
+        ann.offset = YEAR_MS
+        async with ann.running():
+            await ann.daemon.library.items.edit(page.id, EditRequest(text=TEXT.replace("warm", "cool")))
+            ann.offset = 0
+            await meet(ann, ben)
+            await has_states(ben.daemon, page.id, *["accepted"] * 3)
+            shown = await seen(ann.daemon, page.id)
+            assert shown.text == text.replace("warm", "cool") and "240" in text
+            assert [one.text for one in shown.mentions] == ["@Ann"]
+
+
+async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_path: Path) -> None:
+    (path := tmp_path / "plan.bin").write_bytes(bytes(range(256)))
+    async with friends(tmp_path) as (ann, ben):
+        note, items = await ann.library.items.publish(PublishRequest(text=TEXT)), ben.library.items
+        await reaches(ben, note)
+        await (file := await items.attaching.upload(PublishRequest(path=str(path)), note.id)).publish()
+        diary = await items.publish(PublishRequest(text="Diary", audience="private"))
+        text = f"{TEXT}\n[a](pkn:{file.item}) [b](pkn:{file.item}) ![](pkn:{diary.id})\n"
+        sent = await items.edit(note.id, EditRequest(text=text, suggest=True))
+        await has_states(ann, note.id, "open")
+        await finds(ann, "plan", "plan.bin")
+        published = (await accept(ann, sent)).published
+        assert published is not None and "you do not have" in published.warnings[0]
+        [copy] = (await ann.library.items.listed(ListFilter(mine=True, kind=Kind.FILE))).items
+        assert (await seen(ann, note.id)).text == text.replace(file.item, copy.id)
+
+
+async def test_a_move_keeps_the_verdicts_and_the_age_of_a_text(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    async with ann.running():
+        library = ann.daemon.library
+        old, true = [await library.items.publish(PublishRequest(text=text)) for text in (TEXT, HOT)]
+        ann.offset = 2 * YEAR_MS
+        await library.remarks.comment(true.id, CommentRequest("", mark=STILL_TRUE))
+        async for _ in file_items(
+            ann.env.store, library.publisher, {parse_cid(one.id): "/a" for one in (old, true)}
+        ):
+            pass
+        assert [one.item for one in (await library.items.listed(ListFilter(unconfirmed=True))).items] == [
+            old.id
+        ]
+        assert (await seen(ann.daemon, true.id)).verdicts
+        await library.items.edit(true.id, EditRequest(text=BOTH, folder="b"))
+        assert not (await seen(ann.daemon, true.id)).verdicts
+
+
+async def test_a_restored_author_takes_in_no_edit_twice(tmp_path: Path) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    async with ben.running():
+        async with ann.running():
+            await befriend(ann, ben)
+            page = await ann.daemon.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE))
+            await reaches(ben.daemon, page)
+            await back_up(ann)
+            await ben.daemon.library.items.edit(page.id, EditRequest(text=HOT))
+            await has_states(ben.daemon, page.id, "accepted")
+            await reaches(ben.daemon, await ann.daemon.library.items.edit(page.id, EditRequest(text=TEXT)))
+        go_back(ann)
+        await ben.daemon.library.items.edit(page.id, EditRequest(text=WEEKLY))
+        async with ann.running():
+            await ann.daemon.faces.review.resume()
+            await meet(ann, ben)
+            await has_states(ben.daemon, page.id, "accepted", "accepted")
+            await reads(ben.daemon, page.id, WEEKLY)
