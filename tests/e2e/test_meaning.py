@@ -47,6 +47,7 @@ cupboard beside it, and the caretaker orders more on Mondays. Colour pages cost 
 ones. Scans arrive by mail within a minute, as long as the sheets have no staples.
 
 ## Arriving
+Visitors sign the book at the desk, and wear a badge until they leave the building again.
 The front entrance opens at seven in the morning, and the reception is staffed from eight.
 Employees who drive may leave their **vehicles** in the underground garage for free.
 """
@@ -102,7 +103,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert (hit.title, hit.by_meaning) == ("Vacation", True)
         assert hit.explain and hit.text_parts == {"words": 0, "meaning": hit.explain["text"]}
         [hit] = (await ask(anna, "Where can I park my car at the office?")).hits
-        assert hit.passage and hit.passage.startswith("Employees who drive may leave their vehicles")
+        assert hit.passage and "may leave their vehicles" in hit.passage
         assert not hit.by_meaning
         assert "found by meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]

@@ -19,6 +19,8 @@ _GPL = re.compile(r"\bA?GPL|GNU (Affero )?General Public", re.IGNORECASE)
 _ALLOWED = re.compile(
     r"\b(MIT|0?BSD|Apache|ISC|PSF|Python Software|MPL|LGPL|Zlib|CC0|Unlicense|Public Domain)"
 )
+_UNSTATED = {("tokenizers", "1.0.0"): "Apache-2.0"}
+"""Wheels whose metadata lack the licence. This one has it in its SBOM, as 0.23 did in its metadata."""
 
 
 def refusals(requirements: Iterable[str]) -> list[str]:
@@ -41,7 +43,9 @@ def _licence(package: Distribution) -> str:
     classifiers = [line for line in fields.get_all("Classifier", []) if line.startswith("License ::")]
     # The old field may hold a whole licence, whose text names other licences.
     headings = [text.strip().partition("\n")[0] for text in fields.get_all("License", [])]
-    return ", ".join(fields.get_all("License-Expression") or [*classifiers, *headings])
+    return ", ".join(fields.get_all("License-Expression") or [*classifiers, *headings]) or _UNSTATED.get(
+        (package.name, package.version), ""
+    )
 
 
 def _dependencies(requirements: Iterable[str]) -> Iterator[Distribution]:

@@ -16,6 +16,7 @@ from pknd.formats.capture.marks import plain_markdown
 _AFTER_CHARS = 480
 """Characters behind a passage that are read as well: without marks there is room for more words."""
 
+_NEXT_HEADING = re.compile(r"[.!?]\s*\n(?=#{1,6} )")
 _CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
 _TAG = re.compile(r"<[^<>]*>")
 
@@ -46,9 +47,23 @@ def plain_passage(
     return best_passage(plain, lang, query, weights, matching) or found
 
 
-def passage_at(text: str, start: int, item: Item, query: Query) -> Passage | None:
-    """Make the passage that begins at a given place, with any words of the query marked."""
-    plain = " ".join(plain_form(item)(text[start : start + PASSAGE_CHARS + _AFTER_CHARS]).split())
+def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
+    """Make the passage from the last of `starts` on, with any words of the query marked.
+
+    It ends with its section, and then begins at an earlier one of `starts` if there is room.
+    """
+    start, form = starts[-1], plain_form(item)
+    end = start + PASSAGE_CHARS + _AFTER_CHARS
+    if heading := _NEXT_HEADING.search(text, start, end):
+        end = heading.end()
+    plain = " ".join(form(text[start:end]).split())
+    for earlier in starts[-2::-1]:
+        if (
+            len(plain) > PASSAGE_CHARS
+            or len(more := " ".join(form(text[earlier:end]).split())) > PASSAGE_CHARS
+        ):
+            break
+        start, plain = earlier, more
     if len(plain) > PASSAGE_CHARS:
         plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
     marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))

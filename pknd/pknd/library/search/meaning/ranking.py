@@ -116,23 +116,25 @@ class Question:
     def passage(
         self, db: sqlite3.Connection, held: Held, query: Query, by_words: Passage | None, text_of: TextOf
     ) -> Passage | None:
-        """Return the passage from the nearest sentence on, unless the one by words is plainly right."""
+        """Return the passage with the nearest sentence, unless the one by words is plainly right."""
         if by_words is not None:
             marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
             if query.phrases or not self._is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
                 return by_words
-        item, start = held.record.body, self._best_sentence(db, held.rowid)
-        if start is None or not isinstance(item, Item) or (text := text_of(db, held)) is None:
+        item, starts = held.record.body, self._up_to_best_sentence(db, held.rowid)
+        if not starts or not isinstance(item, Item) or (text := text_of(db, held)) is None:
             return by_words
-        return passage_at(without_heading(text, item.title), start, item, query) or by_words
+        return passage_at(without_heading(text, item.title), starts, item, query) or by_words
 
-    def _best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
+    def _up_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
+        """Return where the sentences of the nearest passage start, up to the nearest of them."""
         vectors, width = self._index.of(db, [doc]).get(doc), self._index.width
         if vectors is None or len(vectors) < 2:
-            return None
+            return []
         rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_type(width))
         rows = rows[rows["vector"] == 1 + np.argmax(vectors[1:] @ self._vector)]
-        return int(rows["start"][np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)])
+        best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
+        return list(map(int, rows["start"][: best + 1]))
 
     def _ranked(self, db: sqlite3.Connection, held: Held, rank: Rank) -> Rank:
         return rank.with_text(self.text_score(db, held, rank.text))
