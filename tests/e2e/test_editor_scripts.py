@@ -59,3 +59,13 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         wait_for("both ticks", lambda: anna.pkn("show", item)["text"].count("[x]") == 2)
         page.goto(address)
         expect(page.locator("[data-draft]")).to_be_empty()
+
+        expect(page.get_by_role("toolbar")).to_be_visible()
+        page.locator("#text").fill("By boat.")
+        expect(page.get_by_text("Draft saved")).to_be_visible()
+        anna.pkn("retract", item, "--yes")
+        page.goto(address.partition("items/")[0] + "write")
+        page.get_by_text("Unfinished edits").click()
+        page.get_by_text("Make it a new text").click()
+        expect(page.locator("#text")).to_have_value("By boat.")
+        expect(page.locator("[name=to]:checked")).to_have_count(0)

@@ -25,6 +25,8 @@ _MOST_CHARS = 8 * 1024 * 1024
 """Of the cache, and of one text's pictures: about 200 diagrams."""
 _REASON_CHARS = 200
 _IDLE_SECONDS = 120.0
+_RETRY_SECONDS = 120.0
+"""After this time a diagram that took too long is tried again: the machine may have been busy."""
 
 
 class Diagrams:
@@ -39,10 +41,14 @@ class Diagrams:
         )
         self._seconds = seconds
         self._cache: OrderedDict[str, str] = OrderedDict()
+        self._failed: dict[str, float] = {}
 
     def drawn_in(self, rendered: str) -> str:
         """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
         seconds, room = self._seconds, _MOST_CHARS
+        for old in [one for one, at in self._failed.items() if time.monotonic() - at > _RETRY_SECONDS]:
+            del self._failed[old]
+            self._cache.pop(old, None)
 
         def replaced(block: re.Match[str]) -> str:
             nonlocal seconds, room
@@ -82,6 +88,7 @@ class Diagrams:
         try:
             reply = self._worker.ask(source.encode(errors="replace"))
         except WorkerFailed:
+            self._failed[source] = time.monotonic()
             return _undrawn(source, "it takes too much time or memory")
         if reply.startswith(b"!"):
             return _undrawn(source, _PARSER.sub("", reply[1:_REASON_CHARS].decode(errors="replace")))

@@ -17,18 +17,26 @@ function fill(form, values) {
   }
 }
 
-function addressOf(id) {
-  const address = new URL(location.pathname + location.search, location);
+function addressOf(id, path = location.pathname + location.search) {
+  const address = new URL(path, location);
   address.searchParams.set("draft", id);
   return address;
+}
+
+function linkTo(draft, path) {
+  const { title, text } = Object.fromEntries(draft.values);
+  return element("a", { href: addressOf(draft.id, path) }, (title || text).trim().slice(0, 40) || "Untitled");
 }
 
 // Fill a fresh form with its draft, and offer the other drafts of this place.
 function resume(form, place) {
   const note = form.querySelector("[data-draft]");
   const own = drafts.all().filter((one) => one.place === place);
+  // Write also offers the drafts of edits: their item may be gone, or have another address.
+  const home = form.dataset.editor;
+  const edits = form.elements.item ? [] : drafts.all().filter((one) => one.place.startsWith(`${home}/items/`));
   const asked = history.state?.draft ?? new URLSearchParams(location.search).get("draft");
-  const draft = own.find((one) => (asked ? one.id === asked : !location.search || one.search === location.search));
+  const draft = asked ? [...own, ...edits].find((one) => one.id === asked) : own.find((one) => !location.search || one.search === location.search);
   if (draft) {
     const base = form.elements.base?.value;
     fill(form, draft.values);
@@ -41,11 +49,12 @@ function resume(form, place) {
     const anew = element("a", { href: addressOf(drafts.newId()) }, "Keep it for later");
     note.append(element("p", {}, element("span", {}, `This is your draft of ${time}.${since}`), anew, action("Discard it", discard)));
   }
-  const links = own.filter((one) => one !== draft).map((one) => {
-    const { title, text } = Object.fromEntries(one.values);
-    return element("a", { href: addressOf(one.id) }, (title || text).trim().slice(0, 40) || "Untitled");
-  });
+  const links = own.filter((one) => one !== draft).map((one) => linkTo(one));
   if (links.length) note.append(element("p", {}, draft ? "Other drafts:" : "Drafts:", ...links));
+  const rows = edits.filter((one) => one !== draft).map((one) =>
+    element("p", {}, linkTo(one, one.place.slice(home.length)), element("a", { href: addressOf(one.id) }, "Make it a new text")),
+  );
+  if (rows.length) note.append(element("details", {}, element("summary", {}, "Unfinished edits"), ...rows));
   return draft;
 }
 
