@@ -62,9 +62,9 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     try:
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     except DomainError as error:
-        if error.code != ErrorCode.RETRACTED:
+        if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM, ErrorCode.CONFLICT):
             raise
-        return await as_new(request, "It was deleted meanwhile. You can keep your text as a new one.")
+        return await as_new(request, "It is no longer here. You can keep your text as a new one.")
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         change = await change_in(sheet, item)

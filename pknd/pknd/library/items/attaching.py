@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import unquote
@@ -23,7 +24,7 @@ from pknd.base.services import Upload
 from pknd.formats.capture.comments import without_comments
 from pknd.formats.capture.files import capture_file
 from pknd.library.authoring.attachments import MARKUP
-from pknd.library.authoring.joined import join
+from pknd.library.authoring.joined import join, joined_heads
 from pknd.library.authoring.link_targets import local_hrefs, named_item
 from pknd.library.authoring.publish import Unchanged, prepare
 from pknd.library.authoring.publisher import Publisher
@@ -107,6 +108,8 @@ class Attaching:
         # A colleague could write the path of any file into a page. So only the user's new links count.
         await self._contents.need(held, _FETCH_SECONDS)
         old = await self._store.read(partial(self._names_before, held=held))
+        if old is None:
+            return WithFiles(request, notes=("no file is attached: the current text is too long or missing",))
         items, uploads, notes = {}, [], []
         for name, path in files.items():
             if name in old:
@@ -174,8 +177,15 @@ class Attaching:
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
             return await self.upload(PublishRequest(path=str(path), widen=True), item)
 
-    def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str]:
-        texts = (join(db, self._store.files, [one]) for one in versions(db, held.record.item_id))
+    def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
+        """Collect the files that any version names; None if the edited one cannot be read."""
+        files = self._store.files
+        if join(db, files, [held]) is None:
+            return None
+        texts = chain(
+            [joined_heads(db, files, held)],
+            (join(db, files, [one]) for one in versions(db, held.record.item_id)),
+        )
         return {name for one in texts if one is not None for name in names_in(one.text)}
 
     def _same(self, db: sqlite3.Connection, held: Held, path: Path, size: int) -> str | None:

@@ -10,6 +10,7 @@ from lxml import html
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
+from pknd.network.contents.content import SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
 from tests.support.inside import Inside, until_so
 from tests.support.page import KEY, Browser, published
@@ -116,3 +117,18 @@ async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: P
         before = (await seen(ben, page)).text
         await ben.library.items.edit(page, change)
         assert (await seen(ben, page)).text == before
+
+
+async def test_an_edit_of_an_item_that_has_left_the_machine_is_kept(browser: Browser, anna: Inside) -> None:
+    item = await published(anna, "# Rye")
+    _, page = await browser.send(f"/items/{item[:20]}{'a' * 10}{item[30:]}/edit", text="Emmer is old.")
+    assert "Emmer is old." in page
+
+
+async def test_a_path_in_a_very_long_text_attaches_nothing(anna: Inside, tmp_path: Path) -> None:
+    text, path = "![](passport.png)\n\n", tmp_path / "long.md"
+    path.write_text(text + ("x" * 1023 + "\n") * (SHOWN_TEXT_BYTES // 1024), "utf-8")
+    note = await anna.daemon.library.items.publish(PublishRequest(path=str(path)))
+    (tmp_path / "passport.png").write_bytes(photo("PNG"))
+    await anna.daemon.library.items.edit(note.item, EditRequest(text=text, files_in=str(tmp_path)))
+    assert (await seen(anna.daemon, note.item)).linked == ()

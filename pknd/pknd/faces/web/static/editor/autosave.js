@@ -34,7 +34,7 @@ function resume(form, place) {
   const own = drafts.all().filter((one) => one.place === place);
   // Write also offers the drafts of edits: their item may be gone, or have another address.
   const home = form.dataset.editor;
-  const edits = form.elements.item ? [] : drafts.all().filter((one) => one.place.startsWith(`${home}/items/`));
+  const edits = form.elements.base ? [] : drafts.all().filter((one) => one.place.startsWith(`${home}/items/`));
   const asked = history.state?.draft ?? new URLSearchParams(location.search).get("draft");
   const draft = asked ? [...own, ...edits].find((one) => one.id === asked) : own.find((one) => !location.search || one.search === location.search);
   if (draft) {
