@@ -7,7 +7,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 WORKERS ?= 2
 
-.PHONY: bytecode demo test test-long mutants check bench lock docs clean
+.PHONY: bytecode demo test test-long test-windows mutants check bench lock docs clean
 
 $(STAMP): requirements/dev.txt pyproject.toml
 	$(PYTHON) -m venv $(VENV)
@@ -30,6 +30,9 @@ test-long: bytecode
 	PKN_NO_FORKS=1 $(BIN)/python -m pytest -m long --timeout=1800
 	PKN_NO_FORKS=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not long" tests/e2e
 
+test-windows: bytecode
+	$(BIN)/python -m tests.windows $(ARGS)
+
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)
 
@@ -51,4 +54,4 @@ lock: $(STAMP)
 	$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
 
 clean:
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) build/wine .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest]
+        os: [ubuntu-latest, macos-latest, windows-latest]
         python: ["3.11", "3.14"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
@@ -26,4 +26,12 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - run: bash .ci/run
+      - if: runner.os != 'Windows'
+        run: bash .ci/run
+      - if: runner.os == 'Windows'
+        shell: bash
+        run: |
+          python -m venv .venv
+          .venv/Scripts/python -m pip install --require-hashes -r requirements/dev.txt
+          .venv/Scripts/python -m pip install --no-deps --no-build-isolation --editable .
+          .venv/Scripts/python -m tests.windows

@@ -29,11 +29,23 @@ class WindowsNode(Node):
     def __init__(self, name: str, folder: Path, host: Host) -> None:
         super().__init__(name, folder)
         self.forks = None
-        self.command = ("ip", "netns", "exec", host.name, "wine", str(wine.SCRIPTS / "pkn.exe"))
+        # Wine hands its standard error on to the daemon, so a pipe there would never end.
+        errors_to_log = ("bash", "-c", 'exec "$@" 2> >(exec cat >"$0" 2>&1)', str(self.log_path))
+        self.command = (
+            *errors_to_log,
+            "ip",
+            "netns",
+            "exec",
+            host.name,
+            "wine",
+            str(wine.SCRIPTS / "pkn.exe"),
+        )
         self.environment = {**wine.ENVIRONMENT, "PKN_HOME": on_windows(self.home)}
 
     def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-        return super().run(*words, text=text or "")
+        done = super().run(*words, text=text or "")
+        done.stderr = self.log_path.read_text("utf-8")
+        return done
 
 
 @pytest.fixture
@@ -84,7 +96,7 @@ def test_a_backup_restores_on_the_other_system(folder: Path, hosts: tuple[Host, 
 
     nodes = [Node("Linux", folder), WindowsNode("Windows", folder, hosts[1])]
     old, new = nodes if made_on == "linux" else nodes[::-1]
-    up = ("up", "--no-mdns", "--listen", "127.0.0.1:0")
+    up = ("up", "--name", "Anna", "--no-mdns", "--listen", "127.0.0.1:0")
     (folder / "notes" / "Vögel").mkdir(parents=True)
     (folder / "nights").mkdir()
     (folder / "notes" / "Vögel" / "swift.md").write_text("# Swift\n\n" + "It sleeps in the air. " * 3000)

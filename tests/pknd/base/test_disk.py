@@ -18,6 +18,7 @@ def test_a_failure_leaves_the_old_file_and_nothing_else(tmp_path: Path, name: st
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {name: b"old"}
 
 
+@pytest.mark.needs("posix")
 def test_a_leftover_link_is_not_followed(tmp_path: Path) -> None:
     (tmp_path / ".key.new").symlink_to(tmp_path / "elsewhere")
     replace_file(tmp_path / "key", b"secret", private=True)

@@ -8,7 +8,6 @@ import json
 import logging
 import re
 import shlex
-import stat
 from collections.abc import Iterator
 from contextlib import aclosing
 from pathlib import Path
@@ -18,6 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.control.status import LogLevel
+from pkn_system import system
 from pknd.base import log
 from pknd.base.log import LogFormat
 
@@ -137,7 +137,7 @@ def test_the_file_is_private_and_rotated(tmp_path: Path, monkeypatch: pytest.Mon
     files = sorted(tmp_path.iterdir())
     assert [file.name for file in files] == ["pknd.log", "pknd.log.1", "pknd.log.2", "pknd.log.3"]
     assert all(file.stat().st_size <= 2_000 for file in files)
-    assert all(stat.S_IMODE(file.stat().st_mode) == 0o600 for file in files)
+    assert all(system.is_private(file) for file in files)
     assert "number=199" in path.read_text()
 
 

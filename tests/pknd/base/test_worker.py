@@ -66,6 +66,7 @@ def test_a_fault_costs_one_request(make: Make, fault: bytes) -> None:
 
 
 @pytest.mark.parametrize("size", [1, 5_000_000])
+@pytest.mark.needs("posix")
 def test_a_child_that_does_not_read_is_killed(make: Make, size: int) -> None:
     worker = make(seconds=0.1)
     os.kill(started(worker), signal.SIGSTOP)

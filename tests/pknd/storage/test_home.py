@@ -12,12 +12,14 @@ from pkn_system.home import home_folder
 from pknd.storage.home import HomeUnusable, open_home
 
 
+@pytest.mark.needs("posix")
 def test_a_new_home_is_private(tmp_path: Path) -> None:
     home = open_home(tmp_path / "deep" / "home")
     assert stat.S_IMODE(home.folder.stat().st_mode) == 0o700
 
 
 @pytest.mark.parametrize("content", [(), ("config.toml",), ("pkn.db", "letters")])
+@pytest.mark.needs("posix")
 def test_an_empty_folder_and_a_home_are_tightened(tmp_path: Path, content: tuple[str, ...]) -> None:
     folder = tmp_path / "home"
     folder.mkdir(mode=0o755)
@@ -26,6 +28,7 @@ def test_an_empty_folder_and_a_home_are_tightened(tmp_path: Path, content: tuple
     assert stat.S_IMODE(open_home(folder).folder.stat().st_mode) == 0o700
 
 
+@pytest.mark.needs("posix")
 def test_a_folder_with_other_things_is_left_as_it_is(tmp_path: Path) -> None:
     folder = tmp_path / "letters"
     folder.mkdir(mode=0o755)
@@ -35,6 +38,7 @@ def test_a_folder_with_other_things_is_left_as_it_is(tmp_path: Path) -> None:
     assert stat.S_IMODE(folder.stat().st_mode) == 0o755
 
 
+@pytest.mark.needs("posix")
 def test_a_file_is_no_home(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(HomeUnusable, match="not a folder"):
@@ -51,6 +55,7 @@ def test_a_folder_of_another_user_is_refused(tmp_path: Path) -> None:
         open_home(tmp_path / "home")
 
 
+@pytest.mark.needs("posix")
 def test_which_home_is_meant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "real")
     monkeypatch.setenv("PKN_HOME", str(tmp_path / "link"))

@@ -250,7 +250,7 @@ def step(event, arguments):
     if event in STEPS and sys.argv[1] in str(arguments[0]):
         steps -= 1
         if steps == 0:
-            os.kill(os.getpid(), signal.SIGKILL)
+            os.kill(os.getpid(), 9)
 
 sys.addaudithook(step)
 sys.exit(main([sys.argv[1], "run"]))
@@ -283,7 +283,7 @@ def test_a_power_cut_at_any_step_loses_neither_the_damaged_files_nor_the_repair(
         shutil.rmtree(copy)
         if status == 0:
             break
-        assert status == -9
+        assert abs(status) == 9
         cuts += 1
     assert cuts > 8
 

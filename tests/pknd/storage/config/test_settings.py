@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import stat
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
 from pknd.storage.config.file import ConfigFile
@@ -155,7 +155,7 @@ async def test_a_change_is_on_disk_told_and_keeps_the_comments(tmp_path: Path) -
     await settings.set("lang", "fr")
     await settings.unset("mdns")
     assert path.read_text() == '# mine\nlang = "fr"  # at home\nmax_disk = "3 GiB"\n'
-    assert stat.S_IMODE(path.stat().st_mode) == 0o600
+    assert system.is_private(path)
     assert [(config.mdns, config.lang) for config in heard] == [
         (True, "de"), (False, "de"), (False, "fr"), (True, "fr"),
     ]  # fmt: skip

@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_system import system
 from pknd.storage.keys.secrets import (
     KeysUnusable,
     end_recovery,
@@ -35,7 +36,7 @@ def test_keys_are_made_once_and_found_again(tmp_path: Path) -> None:
     again, made_again = open_keys(tmp_path / "keys", random_bytes=seeded)
     assert (made, made_again) == (True, False)
     assert (first.author, first.device) == (again.author, again.device)
-    assert {p.stat().st_mode & 0o777 for p in (tmp_path / "keys").iterdir()} == {0o600}
+    assert all(map(system.is_private, (tmp_path / "keys").iterdir()))
 
 
 @pytest.mark.parametrize("lost", [["author.key", "author.pub"], ["author.key", "author.pub", "device.key"]])
@@ -72,6 +73,7 @@ def test_a_damaged_key_is_refused_and_left_alone(tmp_path: Path, name: str, cont
     assert (tmp_path / name).read_bytes() == content
 
 
+@pytest.mark.needs("posix")
 def test_a_key_that_others_can_read_is_refused_with_the_remedy(tmp_path: Path) -> None:
     open_keys(tmp_path, random_bytes=seeded)
     (tmp_path / "device.key").chmod(0o644)

@@ -224,7 +224,7 @@ def spoil_content(path: Path) -> None:
 
 def replace_by_pipe(path: Path) -> None:
     path.unlink()
-    os.mkfifo(path)
+    getattr(os, "mkfifo", os.mkdir)(path)
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import signal
 import subprocess
 import sys
 import time
@@ -65,7 +64,7 @@ def acknowledged_before_kill(home: Path, *, start: int, seconds: float) -> list[
         assert writer.stdout is not None
         first = writer.stdout.readline()
         time.sleep(seconds)  # the moment of the blow is what is varied here
-        writer.send_signal(signal.SIGKILL)
+        writer.kill()
         rest = writer.stdout.read()
     # The last line may have been cut by the blow.
     lines = (first + rest).split(b"\n")[:-1]

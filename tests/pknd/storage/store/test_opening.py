@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from bench.payloads import text_payload
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
+from pkn_system import system
 from pknd.base.advice import in_words
 from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, KEPT_BACKUPS, backups, make_backup
 from pknd.storage.store.engine.database import open_database
@@ -77,6 +77,7 @@ def pragma(path: Path, name: str) -> int:
         return int(db.execute(f"PRAGMA {name}").fetchone()[0])
 
 
+@pytest.mark.needs("posix")
 async def test_a_new_database_is_private_and_set_up_to_forget(tmp_path: Path) -> None:
     store = Store.open(tmp_path / "home")
     assert store.path.stat().st_mode & 0o777 == 0o600
@@ -252,7 +253,7 @@ async def test_backups_are_made_once_a_day_and_two_are_kept(store: Store, anna: 
     with contextlib.closing(sqlite3.connect(made[0])) as copy:
         assert copy.execute("SELECT count(*) FROM record").fetchone() == (1,)
         assert copy.execute("PRAGMA integrity_check").fetchone() == ("ok",)
-    assert made[0].stat().st_mode & 0o777 == 0o600
+    assert os.name == "nt" or made[0].stat().st_mode & 0o777 == 0o600
 
 
 async def test_a_backup_of_a_clock_that_was_wrong_is_not_the_newest_for_ever(
@@ -282,17 +283,18 @@ def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_pa
         "lock = HomeLock(Path(sys.argv[1])); print('held', flush=True); sys.stdin.read()"
     )
     arguments = [sys.executable, "-c", program, str(tmp_path)]
-    with subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        assert holder.stdout is not None and holder.stdout.readline() == b"held\n"
+    with system.start_apart(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout is not None and holder.stdout.readline().strip() == b"held"
         with pytest.raises(HomeInUse, match=str(holder.pid)):
             HomeLock(tmp_path)
-        holder.send_signal(signal.SIGKILL)
+        holder.kill()
         holder.wait()
     lock = HomeLock(tmp_path)
     assert (tmp_path / "lock").read_text() == str(os.getpid())
     with pytest.raises(HomeInUse, match=str(os.getpid())):
         HomeLock(tmp_path)
     lock.release()
+    assert (tmp_path / "lock").read_text() == ""
     lock.release()
     HomeLock(tmp_path).release()
 
@@ -302,6 +304,7 @@ def said_in_shell(words: str) -> bytes:
 
 
 @pytest.mark.parametrize("name", [b"a `b` $(c) 'd'", b"caf\xe9 100%"])
+@pytest.mark.needs("posix")
 async def test_any_home_opens_twice_and_its_name_survives_a_shell(tmp_path: Path, name: bytes) -> None:
     home = Path(os.fsdecode(bytes(tmp_path) + b"/" + name))
     for _ in range(2):

@@ -18,6 +18,7 @@ HOMES = Path(__file__).parents[3] / "e2e" / "homes"
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 
 
+@pytest.mark.needs("posix")
 async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path: Path) -> None:
     with tarfile.open(HOMES / "schema-5.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
@@ -159,6 +160,7 @@ async def test_a_renamed_file_stays_one_item_and_nobody_speaks_of_edits(tmp_path
         assert "you edited here" in note["note"]
 
 
+@pytest.mark.needs("posix")
 async def test_two_spellings_of_a_folder_are_one(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {"leek.md": "# Leek\n", "plants/kale.md": "# Kale\n"})

@@ -7,6 +7,8 @@ import os
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import IMPORT, ImportRequest
@@ -46,6 +48,7 @@ async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -
         assert last is not None and [cid_text(item) for item in last.items] == [ids["plum"]]
 
 
+@pytest.mark.needs("posix")
 async def test_only_the_last_imports_are_remembered(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     odd = Path(os.fsdecode(b"/caf\xe9"))
