@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import subprocess
 from collections.abc import Iterator
@@ -101,6 +102,8 @@ def test_a_backup_restores_on_the_other_system(folder: Path, hosts: tuple[Host, 
     (folder / "nights").mkdir()
     (folder / "notes" / "Vögel" / "swift.md").write_text("# Swift\n\n" + "It sleeps in the air. " * 3000)
     (folder / "notes" / "large.bin").write_bytes(LARGE)
+    # A large file is known by its size and time, and Windows has no single nanoseconds.
+    os.utime(folder / "notes" / "large.bin", (1_700_000_000, 1_700_000_000))
     try:
         old.pkn(*up)
         old.pkn("follow", path(old, "notes"), "--yes")

@@ -140,6 +140,7 @@ def test_a_large_file_is_referenced_where_it_lies(tmp_path: Path) -> None:
     assert captured.size == path.stat().st_size
 
 
+@pytest.mark.needs("posix")
 def test_a_pipe_is_refused_at_once(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     with pytest.raises(CaptureError) as error:
@@ -147,6 +148,7 @@ def test_a_pipe_is_refused_at_once(tmp_path: Path) -> None:
     assert error.value.code == "not-a-file"
 
 
+@pytest.mark.needs("posix")
 def test_a_walk_leaves_nothing_out_silently_and_never_leaves_the_folder(tmp_path: Path) -> None:
     garden = tmp_path / "garden"
     (garden / "sub").mkdir(parents=True)
@@ -169,6 +171,7 @@ def test_a_walk_leaves_nothing_out_silently_and_never_leaves_the_folder(tmp_path
     }
 
 
+@pytest.mark.needs("posix")
 def test_a_name_that_is_no_text_can_still_be_captured(tmp_path: Path) -> None:
     path = tmp_path / os.fsdecode(b"caf\xe9.md")
     path.write_bytes(b"espresso")

@@ -28,7 +28,7 @@ def unfolded(path: Path) -> Unfolding:
     out = Unfolding(folder, path.name, lambda size: None)
     for _ in found.unfold(path, out):
         pass
-    assert {str(one.relative_to(folder)) for one in folder.rglob("*") if one.is_file()} == set(out.keys)
+    assert {one.relative_to(folder).as_posix() for one in folder.rglob("*") if one.is_file()} == set(out.keys)
     return out
 
 

@@ -308,7 +308,7 @@ def test_a_plain_text_is_called_by_its_front_matter_or_by_what_follows(
     who: str, fields: str, title: str, tags: tuple[str, ...], tmp_path: Path
 ) -> None:
     path = tmp_path / "note.txt"
-    path.write_text(text := f"---\n{fields}{who}---\n\nA first line\n\nand more")
+    path.write_text(text := f"---\n{fields}{who}---\n\nA first line\n\nand more", newline="")
     captured = capture_file(path)
     assert (captured.title, captured.tags) == (title, tags)
     assert captured.audience == ("private" if who else None)

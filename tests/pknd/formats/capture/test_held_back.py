@@ -56,6 +56,7 @@ def test_long_lines_of_one_sign_are_read_at_once(text: str, tmp_path: Path) -> N
     assert time.process_time() - began < 2
 
 
+@pytest.mark.needs("posix")
 def test_a_link_to_a_draft_is_as_private_as_the_draft(tmp_path: Path) -> None:
     (tmp_path / "_drafts").mkdir()
     (tmp_path / "_drafts" / "plan.md").write_text("text")

@@ -86,14 +86,14 @@ def _write(folder: Path, files: Mapping[str, str | bytes]) -> None:
 def _taken(*roots: Path, everything: bool = False) -> list[str]:
     base = roots[0]
     return [
-        str(one.path.relative_to(base))
+        one.path.relative_to(base).as_posix()
         for one in walk(roots, everything)
         if one.problem is None and one.ignored is None
     ]
 
 
 def _left_out(folder: Path) -> dict[str, str]:
-    return {str(one.path.relative_to(folder)): one.ignored for one in walk([folder]) if one.ignored}
+    return {one.path.relative_to(folder).as_posix(): one.ignored for one in walk([folder]) if one.ignored}
 
 
 @pytest.mark.parametrize("name", SECRETS)
@@ -266,5 +266,5 @@ def test_patterns_mean_what_they_mean_to_git(tmp_path: Path) -> None:
             text=True,
         ).stdout.split("\0")
         expected = sorted(one for one in listed if one and not one.endswith(".gitignore"))
-        rules = {str(one.relative_to(top)): one.read_text() for one in top.rglob(".gitignore")}
+        rules = {one.relative_to(top).as_posix(): one.read_text() for one in top.rglob(".gitignore")}
         assert sorted(_taken(top)) == expected, rules

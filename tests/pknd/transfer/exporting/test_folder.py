@@ -43,6 +43,7 @@ def test_long_names_and_twins_keep_their_ending_and_fit() -> None:
     assert [free.take("b"), free.take("B/c"), free.take("b_/d")] == ["b", "B_/c", "B_/d"]
 
 
+@pytest.mark.needs("posix")
 async def test_only_own_and_unchanged_files_are_written_again(tmp_path: Path, env: Environment) -> None:
     out, elsewhere = tmp_path / "out", tmp_path / "elsewhere"
     out.mkdir()

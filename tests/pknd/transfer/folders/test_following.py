@@ -220,6 +220,7 @@ async def test_an_earlier_state_that_comes_back_is_a_change(tmp_path: Path) -> N
             await garden.becomes("Kale", title)
 
 
+@pytest.mark.needs("posix")
 async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
     names = ["caf\u00e9", "cafe\u0301", "x" * 252, "-rf", "two\nlines", "Twin", "twin"]
     async with following(tmp_path, {"kale.md": KALE}) as garden:
