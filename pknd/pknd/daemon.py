@@ -118,6 +118,7 @@ class Daemon:
             config=self.social.settings,
             log=LogHistory(),
             browser=faces.browser,
+            phones=faces.browser.phones,
             lifecycle=self,
             problems=lambda: self.storage.env.store.problems,
         )

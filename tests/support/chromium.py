@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, sync_playwright
@@ -23,10 +25,24 @@ PASTE = """(field, bytes) => {
 
 @pytest.fixture(scope="module")
 def chromium() -> Iterator[Browser]:
+    with _launched(shutil.which("chromium")) as browser:
+        yield browser
+
+
+def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextManager[Browser]:
+    """A browser on another host."""
+    program = folder / "chromium"
+    program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} {shutil.which("chromium")} "$@"\n')
+    program.chmod(0o755)
+    return _launched(str(program), "--no-proxy-server", *flags)
+
+
+@contextmanager
+def _launched(program: str | None, *more: str) -> Iterator[Browser]:
     with sync_playwright() as playwright:
         # Chromium's sandbox does not start for root.
-        flags = [*_QUIET, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
+        flags = [*_QUIET, *more, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
+        browser = playwright.chromium.launch(executable_path=program, args=flags)
         yield browser
         browser.close()
 

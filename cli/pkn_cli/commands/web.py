@@ -7,23 +7,45 @@ import click
 from pkn_cli.browser import open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.output.phones import print_pairing, print_phones
+from pkn_protocol.control.phones import PAIR_PHONE, PHONES, UNPAIR_PHONE
 from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
 
 
 @command(
     "web",
-    prints="nothing; with --no-browser, an address that works once.",
-    examples=["pkn web", "pkn web --no-browser", "pkn web off"],
+    prints="nothing; with --no-browser or --phone, an address that works once.",
+    examples=["pkn web", "pkn web --phone", "pkn web off"],
 )
 @click.argument("off", required=False, type=click.Choice(["off"]), metavar="[off]")
 @click.option("--no-browser", is_flag=True, help="Print the address instead of opening it.")
-def web(app: App, off: str | None, no_browser: bool) -> None:
+@click.option("--phone", is_flag=True, help="Show a QR code that pairs the browser of one phone.")
+@click.option("--paired", is_flag=True, help="List the paired browsers.")
+@click.option("--unpair", type=click.IntRange(1), metavar="N", help="Remove a paired browser.")
+def web(app: App, off: str | None, no_browser: bool, phone: bool, paired: bool, unpair: int | None) -> None:
     """Open your page in the browser.
 
-    Only this machine can open the page. Your daemon remembers the browser, so a bookmark keeps working.
+    Your daemon remembers the browser, so a bookmark keeps working. Only this machine can open the page,
+    until you pair a phone in the same network. A phone searches, reads and writes, but cannot reach your
+    settings, keys, invitations or files.
 
     From now on your daemon serves the page whenever it runs. pkn web off closes it and forgets all browsers.
     """
+    if sum(map(bool, (off, phone, paired, unpair))) > 1:
+        raise click.UsageError(
+            "give only one of off, --phone, --paired and --unpair", click.get_current_context()
+        )
+    if phone:
+        print_pairing(app, app.answer(PAIR_PHONE))
+    elif paired:
+        print_phones(app, app.answer(PHONES).phones)
+    elif unpair is not None:
+        app.note(f"{app.answer(UNPAIR_PHONE.of(str(unpair))).name} is no longer paired")
+    else:
+        _open_or_close(app, off=bool(off), no_browser=no_browser)
+
+
+def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
     address = app.answer(CLOSE_BROWSER if off else OPEN_BROWSER).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")

@@ -35,6 +35,7 @@ from pkn_protocol.control.feeds import (
     ServedFeeds,
 )
 from pkn_protocol.control.folders import FollowedFolder, FollowedFolders, FollowRequest
+from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review, ReviewEntry
 from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress, VerifyRequest, VerifySummary
@@ -153,6 +154,16 @@ class BrowserService(Protocol):
         """End the page, and forget the browsers that were let in."""
 
 
+class PhoneService(Protocol):
+    """Browsers of phones."""
+
+    async def pair(self) -> Pairing: ...
+
+    async def phones(self) -> Phones: ...
+
+    async def unpair(self, number: int) -> Phone: ...
+
+
 class Lifecycle(Protocol):
     def stop(self) -> None:
         """Ask the daemon to end; returns at once."""
@@ -189,6 +200,7 @@ class Services:
     config: UserSettings
     log: LogHistory
     browser: BrowserService
+    phones: PhoneService
     lifecycle: Lifecycle
     old_trust: Callable[[], str | None] = lambda: None
     """A sentence that names the user's readers while they may be out of date."""

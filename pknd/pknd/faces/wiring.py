@@ -28,7 +28,7 @@ class FacesWing:
     ) -> None:
         env, config, people, sync = storage.env, storage.config, social.people, network.sync
         self._env, self._config = env, config
-        self.browser = WebPage(env, services)
+        self.browser = WebPage(env, config, services)
         self.review = SharingReview(env, people, services, social.changed.tell)
         self.report = report = StatusReport(
             env,
@@ -48,6 +48,7 @@ class FacesWing:
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(library.meaning.alerts)
         report.add_check(self.review.alerts)
+        report.add_check(self.browser.phones.alerts)
         report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
         report.add_check(network.mirror.alerts)
@@ -61,3 +62,5 @@ class FacesWing:
         is_wanted = await self.browser.was_opened() if is_unset else self._config.config.web
         if is_wanted or bool(await self._env.store.read(served_feeds)):
             await self.browser.start()
+        if is_wanted:
+            await self.browser.phones.resume()

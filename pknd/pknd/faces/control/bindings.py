@@ -24,6 +24,7 @@ from pkn_protocol.control import (
     news,
     pages,
     people,
+    phones,
     query,
     readers,
     remarks,
@@ -62,6 +63,9 @@ def _daemon(router: Router, to: Services) -> None:
         await to.browser.shut()
         return status.BrowserAddress(None)
 
+    async def unpair(number: str) -> phones.Phone:
+        return await to.phones.unpair(number_of("a paired browser", number))
+
     async def shut_down() -> status.Stopping:
         to.lifecycle.stop()
         return status.Stopping(True, os.getpid())
@@ -78,6 +82,9 @@ def _daemon(router: Router, to: Services) -> None:
     bind(status.UNSET_SETTING, to.config.unset)
     bind(status.OPEN_BROWSER, open_browser)
     bind(status.CLOSE_BROWSER, close_browser)
+    bind(phones.PHONES, to.phones.phones)
+    bind(phones.PAIR_PHONE, to.phones.pair)
+    bind(phones.UNPAIR_PHONE, unpair)
     router.bind_any(status.SHUT_DOWN, shut_down, whole=False)
     bind(review.REVIEW, to.review.review)
     bind(review.RESUME, lambda asked: to.review.resume(asked.digest))

@@ -26,6 +26,8 @@ from pknd.faces.web.gate import Gate
 from pknd.faces.web.mentions import with_mentions
 from pknd.faces.web.news import entry
 from pknd.faces.web.pending import PendingFiles
+from pknd.faces.web.phone.access import PhoneAccess
+from pknd.faces.web.phone.allowed import is_offered
 from pknd.faces.web.words import (
     AUDIENCES,
     KINDS,
@@ -44,6 +46,7 @@ from pknd.formats.html.renderer import Renderer
 
 COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
+ON_PHONE = web.AppKey("on_phone", bool)
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
@@ -123,10 +126,17 @@ class Face:
     """The page as its handlers see it. `port` is set once it listens; `commits` counts the store's."""
 
     def __init__(
-        self, services: Services, gate: Gate, *, now: Callable[[], int], commits: Callable[[], int]
+        self,
+        services: Services,
+        gate: Gate,
+        phones: PhoneAccess,
+        *,
+        now: Callable[[], int],
+        commits: Callable[[], int],
     ) -> None:
         self.services = services
         self.gate = gate
+        self.phones = phones
         self.now = now
         self.commits = commits
         self.port = 0
@@ -195,6 +205,7 @@ class Face:
             context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
         text = self._templates.get_template(template).render(
             here=request.path,
+            on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
             unread=request.get(UNREAD, 0),
             token=self.gate.form_token(request.get(COOKIE, "")),
@@ -215,9 +226,10 @@ class Face:
 
     def trouble(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
         """Say what was wrong, and where to go on."""
-        return self.page(
-            request, "trouble.html", status=status, message=message, hint=str(hint), way=way_on(hint)
-        )
+        way = way_on(hint)
+        if way is not None and ON_PHONE in request.app and not is_offered(way.address):
+            way = None
+        return self.page(request, "trouble.html", status=status, message=message, hint=str(hint), way=way)
 
     async def form(self, request: web.Request) -> MultiMapping[Any]:
         """The fields of a form that this page has sent.

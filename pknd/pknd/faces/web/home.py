@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.web.events import send_changes
-from pknd.faces.web.face import FACE, Face, digest, field, go_to
+from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, field, go_to
 
 _NEWS_LINES = 12
 _LATELY, _QUESTIONS = 5, 3
@@ -35,7 +35,8 @@ def routes() -> list[web.RouteDef]:
 async def _home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
-    if await services.identity.awaits_name():
+    on_phone = ON_PHONE in request.app
+    if not on_phone and await services.identity.awaits_name():
         return go_to("/welcome")
     near, news, mine, questions, watches = await asyncio.gather(
         face.near(),
@@ -61,8 +62,9 @@ async def _home(request: web.Request) -> web.StreamResponse:
         mine=mine.items,
         watches=watches.watches,
         notes=sum(one.items for one in near.people),
-        problems=services.problems(),
-        alerts=[one for one in await services.status.alerts() if in_words(one.next)],
+        # They name paths and addresses, and are mended on the computer.
+        problems=() if on_phone else services.problems(),
+        alerts=() if on_phone else [one for one in await services.status.alerts() if in_words(one.next)],
         strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
         colleagues_online=any(one.online and one.circles for one in near.people),
         within_reach=[near.called(one) for one in near.people if one.online and one.distance],

@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.text import read_invitation
@@ -44,7 +44,7 @@ async def _show(request: web.Request) -> web.StreamResponse:
     found = next((one for one in known if one.number == number), None)
     if found is None:
         raise web.HTTPNotFound
-    return face.page(request, "invitation.html", invitation=found, code=_code(found))
+    return face.page(request, "invitation.html", invitation=found, code=qr_code(found.invitation))
 
 
 async def _remove(request: web.Request) -> web.StreamResponse:
@@ -85,9 +85,9 @@ def _is_invitation(text: str) -> bool:
     return True
 
 
-def _code(invitation: Invitation) -> Markup:
+def qr_code(text: str) -> Markup:
     """Draw the QR code, black on white in dark pages too."""
     import segno
 
-    code = segno.make(invitation.invitation, error="l", micro=False)
+    code = segno.make(text, error="l", micro=False)
     return Markup(code.svg_inline(scale=_MODULE_PIXELS, light="#fff"))  # noqa: S704 - our own drawing

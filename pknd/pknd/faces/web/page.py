@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import errno
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.references import PAGE_PORT
 from pknd.base import log
-from pknd.base.errors import DomainError
 from pknd.faces.control.acts import Acts
-from pknd.faces.control.replies import CLOSE_SECONDS
 from pknd.faces.services import Services
 from pknd.faces.web.gate import HOST, SECRET_BYTES, Gate
+from pknd.faces.web.listening import listen
+from pknd.faces.web.phone.access import PhoneAccess
+from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 from pknd.storage.store.sources.served_feeds import served_feeds
@@ -32,12 +30,13 @@ _PORT, _SECRET = "web:port", "web:secret"
 class WebPage:
     """The page in the browser: begun when it is asked for, at a port that stays the same."""
 
-    def __init__(self, env: Environment, services: Callable[[], Services]) -> None:
+    def __init__(self, env: Environment, config: ConfigFile, services: Callable[[], Services]) -> None:
         self._env = env
         self._services = services
         self._runner: web.AppRunner | None = None
         self._face: Face | None = None
         self._acts = Acts()
+        self.phones = PhoneAccess(env, config, self._phone_pages)
         self._turn = asyncio.Lock()
 
     async def open(self) -> str:
@@ -47,6 +46,7 @@ class WebPage:
             DomainError: no port can be had.
         """
         face = await self.start()
+        await self.phones.resume()
         return f"http://{HOST}:{face.port}/enter/{face.gate.invite()}"
 
     async def was_opened(self) -> bool:
@@ -73,26 +73,21 @@ class WebPage:
         from pknd.faces.web.server import application
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
-        face = Face(self._services(), gate, now=self._env.now, commits=lambda: self._env.store.commits)
-        await asyncio.to_thread(face.prepare)
-        runner = web.AppRunner(
-            application(face, self._acts),
-            access_log=None,
-            handler_cancellation=True,
-            shutdown_timeout=CLOSE_SECONDS,
+        face = Face(
+            self._services(), gate, self.phones, now=self._env.now, commits=lambda: self._env.store.commits
         )
-        await runner.setup()
-        try:
-            face.port = await self._listen(runner)
-        except BaseException:
-            await runner.cleanup()
-            raise
+        await asyncio.to_thread(face.prepare)
+        known = int.from_bytes(await self._env.store.read(lambda db: get_setting(db, _PORT)) or b"", "big")
+        runner, face.port = await listen(application(face, self._acts), HOST, (known or PAGE_PORT, 0))
         self._runner, self._face = runner, face
+        if not known:
+            await self._env.store.write(partial(put_setting, key=_PORT, value=face.port.to_bytes(2, "big")))
         log.event("web.listening", address=f"{HOST}:{face.port}")
         return face
 
     async def stop(self) -> None:
         """End the page; browsers that were let in stay so for the next time."""
+        await self.phones.stop()
         async with self._turn:
             runner, face = self._runner, self._face
             self._runner = self._face = None
@@ -104,31 +99,15 @@ class WebPage:
 
     async def shut(self) -> None:
         """End the page, and forget every browser."""
+        await self.phones.forget_all()
         await self.stop()
         await self._env.store.write(lambda db: remove_setting(db, _SECRET))
         if await self._env.store.read(served_feeds):
             # Programs that read feeds go on.
             await self.start()
 
-    async def _listen(self, runner: web.AppRunner) -> int:
-        """Listen on the port of the last time, else the usual one, else any free one, which is kept."""
-        kept = await self._env.store.read(lambda db: get_setting(db, _PORT))
-        known = int.from_bytes(kept or b"", "big")
-        for port in dict.fromkeys((known or PAGE_PORT, 0)):
-            site = web.TCPSite(runner, HOST, port)
-            try:
-                await site.start()
-            except OSError as error:
-                if error.errno != errno.EADDRINUSE:
-                    raise DomainError(
-                        ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}"
-                    ) from error
-                with contextlib.suppress(RuntimeError):
-                    await site.stop()
-                continue
-            chosen = int(runner.addresses[0][1])
-            if not known:
-                value = chosen.to_bytes(2, "big")
-                await self._env.store.write(partial(put_setting, key=_PORT, value=value))
-            return chosen
-        raise DomainError(ErrorCode.CONFLICT, "no port is free for the page")
+    async def _phone_pages(self) -> web.Application:
+        face = await self.start()
+        from pknd.faces.web.phone.server import phone_application
+
+        return phone_application(face, self._acts)

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from aiohttp import web
+from aiohttp.typedefs import Middleware
 
 from pkn_protocol.control.errors import http_status
 from pkn_protocol.control.items import MOST_COPIED_BYTES
@@ -45,14 +46,17 @@ from pknd.faces.web import (
 )
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.faces.web.gate import HOST
+from pknd.faces.web.phone import settings as phone_settings
 from pknd.formats.html.texts import text_style
 
-_COOKIE_SECONDS = 400 * 24 * 3600
+COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
 _FORM_BYTES = MOST_COPIED_BYTES
 _STATIC = Path(__file__).with_name("static")
 _OPEN = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
+_OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
+"""A reverse proxy belongs before the port for phones. Here it gets feeds alone."""
 
 _POLICY = "; ".join(
     (
@@ -82,11 +86,10 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 def application(face: Face, acts: Acts) -> web.Application:
     """All pages of a face; `acts` finishes what changes something."""
-    made = web.Application(
-        middlewares=[_guarded, _errors_as_pages, inbox.counted], client_max_size=_FORM_BYTES
-    )
-    made[FACE] = face
-    made.on_response_prepare.append(_with_headers)
+    return assembled(face, acts, _guarded, all_routes())
+
+
+def all_routes() -> list[web.RouteDef]:
     faces = (
         home,
         welcome,
@@ -104,6 +107,7 @@ def application(face: Face, acts: Acts) -> web.Application:
         remarks,
         versions,
         people,
+        phone_settings,
         circles,
         collections,
         invitations,
@@ -116,9 +120,15 @@ def application(face: Face, acts: Acts) -> web.Application:
         sharing,
         sources,
     )
-    routes = [route for part in faces for route in part.routes()]
-    made.router.add_get("/static/style.css", _style)
-    made.add_routes([web.get("/enter/{token}", _enter), web.static("/static", _STATIC)])
+    return [web.get("/enter/{token}", _enter), *(route for part in faces for route in part.routes())]
+
+
+def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteDef]) -> web.Application:
+    """Put routes and the static files behind a guard."""
+    made = web.Application(middlewares=[guard, _errors_as_pages, inbox.counted], client_max_size=_FORM_BYTES)
+    made[FACE] = face
+    made.on_response_prepare.append(_with_headers)
+    made.add_routes([web.get("/static/style.css", _style), web.static("/static", _STATIC)])
     for route in routes:
         # What changes something is finished, even if the browser goes away.
         handler = route.handler if route.method == "GET" else acts.whole(route.handler)
@@ -151,7 +161,7 @@ async def _enter(request: web.Request) -> web.StreamResponse:
         return face.stranger(request)
     response = web.Response(status=303, headers={"Location": "/"})
     response.set_cookie(
-        cookie_name(face.port), cookie, max_age=_COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
+        cookie_name(face.port), cookie, max_age=COOKIE_SECONDS, httponly=True, samesite="Strict", path="/"
     )
     return response
 
@@ -166,13 +176,15 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
     face = request.app[FACE]
     own = {f"{host}:{face.port}" for host in (HOST, "localhost")}
     if request.host not in own:
-        return _refused(request, "host")
+        return refused(request, "host")
+    if any(name in request.headers for name in _OF_PROXIES) and not request.path.startswith("/feeds/"):
+        return refused(request, "proxy")
     origin = request.headers.get("Origin")
     if origin is not None and origin not in {f"http://{host}" for host in own}:
-        return _refused(request, "origin")
+        return refused(request, "origin")
     is_open = request.path.startswith(_OPEN)
     if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not is_open:
-        return arriving.arrival(request) if arriving.is_arrival(request) else _refused(request, "site")
+        return arriving.arrival(request) if arriving.is_arrival(request) else refused(request, "site")
     if is_open:
         return await handler(request)
     cookie = request.cookies.get(cookie_name(face.port), "")
@@ -182,8 +194,10 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
     return await handler(request)
 
 
-def _refused(request: web.Request, why: str) -> web.Response:
-    log.event("web.refused", LogLevel.WARNING, reason=why, path=request.path)
+def refused(request: web.Request, why: str) -> web.Response:
+    # The route instead of the path, which may hold a code that is still good.
+    route = request.match_info.route.resource
+    log.event("web.refused", LogLevel.WARNING, reason=why, path="" if route is None else route.canonical)
     return web.Response(status=403, text="This page belongs to pkn on this machine.\n")
 
 

@@ -101,6 +101,7 @@ class Config:
     rank_half_life: float
     backup_folder: str | None
     web: bool
+    outer_address: str | None
     feed_hours: float
     feed_days: float
     meaning: str
@@ -178,6 +179,16 @@ def _proxy(text: str) -> str:
     if parts.scheme not in ("http", "https") or not parts.hostname or not has_port or " " in text:
         raise ValueError
     return address
+
+
+def _origin(text: str) -> str:
+    """Write an address as browsers do in `Origin`."""
+    parts = urlsplit((text if "://" in text else f"https://{text}").strip().lower())
+    host = (parts.hostname or "").encode("idna").decode("ascii")
+    has_more = parts.path.strip("/") or parts.query or parts.fragment or "@" in parts.netloc
+    if parts.scheme != "https" or has_more or parts.port == 0 or not re.fullmatch(r"[a-z0-9_.-]+", host):
+        raise ValueError
+    return f"https://{host}" + ("" if parts.port in (None, 443) else f":{parts.port}")
 
 
 def _domains(text: str) -> tuple[str, ...]:
@@ -312,6 +323,15 @@ SETTINGS: dict[str, SettingRule] = {
         "Serve the page in the browser whenever the daemon runs. Left at its default, pkn does so once "
         "the page has been opened.",
         needs_restart=True,
+    ),
+    "outer_address": SettingRule(
+        _origin,
+        "the address in the local network",
+        "https://HOST or https://HOST:PORT, without a path",
+        'outer_address = "https://pkn.example.org"',
+        "Address at which phones reach the page through your own reverse proxy or VPN. "
+        "They are paired and limited as in the local network.",
+        open_ended=True,
     ),
     "feed_hours": SettingRule(
         number_within(0.1, 24 * 31),

@@ -231,6 +231,7 @@ def services(script: Script, home: Home) -> Services:
         config=cast(Any, ConfigFile(home.config, {})),
         log=log.LogHistory(),
         browser=every,
+        phones=every,
         lifecycle=every,
     )
 

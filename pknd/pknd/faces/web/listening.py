@@ -1,0 +1,46 @@
+"""Start of a server on the first free one of some ports."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+from collections.abc import Sequence
+from ssl import SSLContext
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
+from pknd.faces.control.replies import CLOSE_SECONDS
+
+
+async def listen(
+    pages: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
+) -> tuple[web.AppRunner, int]:
+    """Serve an application, and return its port too. Port 0 is any free one.
+
+    Raises:
+        DomainError: none of the ports can be had.
+    """
+    runner = web.AppRunner(pages, access_log=None, handler_cancellation=True, shutdown_timeout=CLOSE_SECONDS)
+    await runner.setup()
+    try:
+        for port in ports:
+            if await _started(web.TCPSite(runner, host, port, ssl_context=tls)):
+                return runner, int(runner.addresses[0][1])
+        raise DomainError(ErrorCode.CONFLICT, f"another program uses port {ports[0]}")
+    except BaseException:
+        await runner.cleanup()
+        raise
+
+
+async def _started(site: web.TCPSite) -> bool:
+    try:
+        await site.start()
+    except OSError as error:
+        if error.errno != errno.EADDRINUSE:
+            raise DomainError(ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}") from error
+        with contextlib.suppress(RuntimeError):
+            await site.stop()
+        return False
+    return True

@@ -1,0 +1,1 @@
+"""The page for phones: a second listener, with TLS, pairing and fewer routes."""

@@ -1,0 +1,31 @@
+"""The routes that a paired browser may use. All others are closed to it, so new ones are too.
+
+A route belongs here only if it takes no path of the disk, fetches no address, shows no secret, and changes
+neither settings nor who is trusted or in a circle. Templates hide links to other routes if `on_phone`.
+"""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import urlsplit
+
+_READ = (
+    *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{page:.+}"),
+    *("/search", "/tags", "/who", "/unconfirmed"),
+    *("/circle", "/mine", "/people/{person}", "/folder", "/recent"),
+    *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
+    *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
+)
+_FORMS = ("/write", "/move", *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut")))
+_ACTS = (
+    *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
+    *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
+    *("/items/{item}/" + part for part in ("decline", "restore", "retract")),
+)
+ALLOWED = frozenset({("GET", path) for path in _READ + _FORMS} | {("POST", path) for path in _FORMS + _ACTS})
+
+
+def is_offered(address: str) -> bool:
+    """Tell whether a link leads to a page that a phone can open."""
+    path = urlsplit(address).path
+    return any(re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _READ + _FORMS)

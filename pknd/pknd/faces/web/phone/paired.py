@@ -1,0 +1,133 @@
+"""Paired browsers, and the code for the next one.
+
+They are in a file beside the keys, which no backup has. In the database, a restore or a repair would bring
+a removed browser back.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import json
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, replace
+from hashlib import sha256
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.phones import Phone
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.base.disk import replace_file
+from pknd.base.errors import DomainError
+from pknd.storage.environment import Environment
+
+CODE_SECONDS = 300
+"""Time to find the phone, and to get past its warning."""
+_CODE_BYTES, _COOKIE_BYTES = 12, 32
+_SEEN_MS = 3600 * 1000
+_NAME_CHARS = 40
+
+
+class PairedBrowsers:
+    """The browsers by the digests of their cookies. `port` is where they were served, or 0."""
+
+    def __init__(self, env: Environment) -> None:
+        self._env = env
+        self._path = env.home / "keys" / "phones.json"
+        self.port = 0
+        self._phones: dict[str, Phone] = {}
+        self._code, self._expires = "", 0
+        self._requests: list[tuple[str, Callable[[], None]]] = []
+        self._turn = asyncio.Lock()
+        self._load()
+
+    def _load(self) -> None:
+        try:
+            kept = json.loads(self._path.read_bytes())
+            self.port, self._phones = int(kept["port"]), {key: Phone(**one) for key, one in kept["phones"]}
+        except FileNotFoundError:
+            pass
+        except (OSError, ValueError, KeyError, TypeError) as error:
+            log.event("phone.list_unreadable", LogLevel.WARNING, path=self._path, error=str(error))
+
+    @property
+    def phones(self) -> list[Phone]:
+        return list(self._phones.values())
+
+    @property
+    def has_code(self) -> bool:
+        return self._env.now() < self._expires
+
+    def new_code(self) -> tuple[str, int]:
+        """Replace the code; return it, and when it expires."""
+        self._code = self._env.random_bytes(_CODE_BYTES).hex()
+        self._expires = self._env.now() + CODE_SECONDS * 1000
+        return self._code, self._expires
+
+    def end_code(self) -> None:
+        self._expires = 0
+
+    def is_code(self, code: str) -> bool:
+        return self.has_code and hmac.compare_digest(_digest(code), _digest(self._code))
+
+    async def pair(self, code: str, name: str, address: str) -> str | None:
+        """Use the code up, and return the new browser's cookie; None if the code is not good."""
+        async with self._turn:
+            if not self.is_code(code):
+                return None
+            cookie, now = self._env.random_bytes(_COOKIE_BYTES).hex(), self._env.now()
+            number = max((one.number for one in self.phones), default=0) + 1
+            name = "".join(filter(str.isprintable, name)).strip()[:_NAME_CHARS] or "Phone"
+            await self._save(self._phones | {_digest(cookie): Phone(number, name, address, now, now)})
+            self.end_code()
+        log.event("phone.paired", number=number)
+        return cookie
+
+    async def knows(self, cookie: str) -> bool:
+        """Tell whether a cookie is that of a paired browser, and note the visit."""
+        key, now = _digest(cookie), self._env.now()
+        async with self._turn:
+            phone = self._phones.get(key)
+            if phone is not None and abs(now - phone.last_seen) > _SEEN_MS:
+                self._phones[key] = replace(phone, last_seen=now)
+                with suppress(OSError):  # a full disk must not keep the user from reading
+                    await self._save(self._phones)
+        return phone is not None
+
+    @contextmanager
+    def serving(self, cookie: str, abort: Callable[[], None]) -> Iterator[None]:
+        """Call `abort` if the browser is removed during a request."""
+        self._requests.append(request := (_digest(cookie), abort))
+        try:
+            yield
+        finally:
+            self._requests.remove(request)
+
+    async def remove(self, number: int) -> Phone:
+        """Remove a browser, and end its streams and downloads."""
+        async with self._turn:
+            found = next((one for one in self.phones if one.number == number), None)
+            if found is None:
+                raise DomainError(ErrorCode.NO_SUCH_DEVICE, f"no paired browser has the number {number}")
+            await self._save({key: one for key, one in self._phones.items() if one is not found})
+        log.event("phone.removed", number=number)
+        return found
+
+    async def keep_port(self, port: int) -> None:
+        async with self._turn:
+            if port != self.port:
+                self.port = port
+                await self._save(self._phones)
+
+    async def _save(self, phones: dict[str, Phone]) -> None:
+        kept = {"port": self.port, "phones": [(key, asdict(one)) for key, one in phones.items()]}
+        await asyncio.to_thread(replace_file, self._path, json.dumps(kept).encode(), private=True)
+        self._phones = phones
+        for key, abort in self._requests:
+            if key not in phones:
+                abort()
+
+
+def _digest(secret: str) -> str:
+    return sha256(secret.encode("utf-8", "replace")).hexdigest()

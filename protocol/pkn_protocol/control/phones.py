@@ -1,0 +1,49 @@
+"""Browsers of phones that are paired with this machine."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.control.routes import NOTHING, Route
+
+
+@dataclass(frozen=True, slots=True)
+class Pairing:
+    """An address that pairs one browser, until `expires` (ms since the epoch).
+
+    `other_urls` have the same code, at the machine's other addresses. `fingerprint` is the SHA-256 of the
+    certificate. `proxy_to` is where a reverse proxy has to send requests, if an outer address is set.
+    """
+
+    url: str
+    expires: int
+    fingerprint: str
+    other_urls: tuple[str, ...] = ()
+    proxy_to: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Phone:
+    """A paired browser. Times are in ms since the epoch, and `last_seen` is exact to an hour.
+
+    It was paired at `address`. `reachable` is false while the page is not served there.
+    """
+
+    number: int
+    name: str
+    address: str
+    paired: int
+    last_seen: int
+    reachable: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Phones:
+    phones: tuple[Phone, ...]
+
+
+PHONES = Route("GET /v1/phones", NOTHING, Phones, "List paired browsers")
+PAIR_PHONE = Route(
+    "POST /v1/phones", NOTHING, Pairing, "Make a code that pairs one browser", status=201, strict=True
+)
+UNPAIR_PHONE = Route("DELETE /v1/phones/{number}", NOTHING, Phone, "Remove a paired browser", strict=True)

@@ -1,0 +1,212 @@
+"""Pairing, and the limits of a paired browser."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import socket
+import ssl
+from contextlib import asynccontextmanager
+from datetime import timedelta
+
+import aiohttp
+import pytest
+from cryptography import x509
+from lxml import html
+from yarl import URL
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.summaries import ListFilter
+from pknd.base.errors import DomainError
+from pknd.faces.web.phone.allowed import ALLOWED
+from pknd.faces.web.phone.certificate import keep_certificate
+from pknd.faces.web.server import all_routes
+from pknd.storage.config.settings import parse_value
+from tests.support.inside import Inside, until_so
+from tests.support.page import Browser, anna, browser, browser_of, published
+
+__all__ = ["anna", "browser"]
+
+DAY = 24 * 3600 * 1000
+CLOSED, UNPAIRED = "only on your computer", "not paired"
+FORBIDDEN = ("/folders", "/feeds", "/machine", "/settings", "/devices", "/invitations", "/circles", "/phones")
+
+
+@pytest.fixture(autouse=True)
+def any_port(monkeypatch):
+    """Another test would take the usual port during a restart."""
+    monkeypatch.setattr("pknd.faces.web.phone.access.PHONE_PORT", 0)
+
+
+@asynccontextmanager
+async def phone_of(person: Inside, *, pairs=True):
+    """A browser that accepts the certificate with the fingerprint that the user is shown, and no other."""
+    pairing = await person.daemon.faces.browser.phones.pair()
+    connector = aiohttp.TCPConnector(ssl=aiohttp.Fingerprint(bytes.fromhex(pairing.fingerprint)))
+    async with aiohttp.ClientSession(
+        connector=connector, cookie_jar=aiohttp.CookieJar(unsafe=True)
+    ) as session:
+        phone = Browser(session, pairing.proxy_to or str(URL(pairing.url).origin()))
+        if pairs:
+            assert (await posted(phone, code_of(person)))[0] == 200
+        yield phone
+
+
+def code_of(person) -> str:
+    return URL(person.daemon.faces.browser.phones.pairing.url).path
+
+
+async def posted(phone, path, **headers):
+    async with phone.session.post(phone.address + path, data={"name": "Pixel"}, headers=headers) as answer:
+        return answer.status, await answer.text()
+
+
+async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna):
+    routes = {(one.method, one.path) for one in all_routes()}
+    assert routes >= ALLOWED and not [path for _, path in ALLOWED if path.startswith(FORBIDDEN)]
+    async with phone_of(anna) as phone, phone_of(anna, pairs=False) as stranger:
+        for method, route in routes:
+            path = re.sub(r"\{\w+(?::(\w+))?[^/]*\}", lambda part: part[1] or "1", route)
+            status, page = await (stranger.get(path) if method == "GET" else posted(stranger, path))
+            assert status == 403 and UNPAIRED in page and "Anna" not in page, route
+            if (method, route) not in ALLOWED:
+                status, page = await (phone.get(path) if method == "GET" else phone.send(path))
+                assert status == 403 and CLOSED in page, route
+        await anna.daemon.social.circles.new("aero", CircleRequest())
+        for path in ("/static/none", "/pair/a/b", "/none"):
+            assert "aero" not in (await stranger.get(path))[1]
+
+
+async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_path):
+    bruno, invitations = Inside("Bruno", tmp_path), anna.daemon.network.invitations
+    forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED if method == "POST"]
+    async with bruno.running(), phone_of(anna) as phone:
+        assert "/folders" not in (await phone.get("/"))[1]
+        await anna.daemon.social.circles.new("aero", CircleRequest())
+        for wanted in (InviteRequest(), InviteRequest(circle="aero")):
+            link = (await invitations.invite(wanted)).invitation
+            await bruno.daemon.network.joins.join(JoinRequest(link))
+        await published(bruno, "# Home\n\nAll about lift.", "aero")
+        await published(bruno, "# Sails\n\nThey make lift.", "public")
+        (note := tmp_path / "wings.md").write_text("# Wings\n\nThey make lift.")
+        (photo := tmp_path / "passport.png").write_bytes(b"not for phones")
+        own = (await anna.daemon.library.items.publish(PublishRequest(path=str(note)))).item
+
+        async def items():
+            return len((await anna.daemon.library.items.listed(ListFilter())).items)
+
+        await until_so("Bruno's notes", items, 3)
+        assert (await phone.send(f"/items/{own}/edit", text="lift ![](passport.png)"))[0] == 200
+        assert (await phone.send(f"/items/{own}/comments", text="Indeed"))[0] == 200
+
+        waiting, seen = ["/", "/search?q=lift", "/search?q=zzz", "/who?q=lift", "/circle?name=none"], set()
+        while waiting and len(seen) < 80:
+            if (address := waiting.pop(0)) in seen or "/content" in address:
+                continue
+            seen.add(address)
+            status, page = await phone.get(address)
+            assert status not in (403, 500), address
+            assert link not in page and str(tmp_path) not in page, address
+            tree = html.fromstring(page)
+            for action in tree.xpath("//form[@method='post']/@action | //@formaction"):
+                assert any(re.fullmatch(form, URL(action).path or URL(address).path) for form in forms), (
+                    action
+                )
+            links = [one.partition("#")[0] for one in tree.xpath("//a/@href") if one.startswith("/")]
+            waiting += [one for one in links if not one.startswith("/search")]
+        assert not waiting and {"/inbox", "/circle?name=aero", f"/items/{own}/edit"} <= seen
+
+        text = f"![]({photo}) ![[{photo}]] ![]({photo.as_uri()})"
+        await phone.send("/write", to="private", text=text, path=str(photo), files_in=str(tmp_path))
+        assert await items() == 4
+
+
+async def test_a_code_outlasts_previews_and_works_once_for_minutes(anna):
+    async with phone_of(anna, pairs=False) as first, phone_of(anna, pairs=False) as second:
+        code = code_of(anna)
+        for _ in range(2):
+            status, page = await second.get(code, **{"Sec-Fetch-Site": "cross-site"})
+            assert status == 200 and "Anna" not in page
+        assert (await posted(first, code, Origin="https://other.example"))[0] == 403
+        assert (await posted(first, code + "ä"))[0] == 403
+        anna.offset = 301_000
+        assert (await posted(first, code))[0] == 403
+        anna.offset = 0
+        answers = await asyncio.gather(posted(first, code), posted(second, code))
+        assert sorted(status for status, _ in answers) == [200, 403]
+        with pytest.raises(aiohttp.ClientError):
+            await first.session.get(first.address.replace("https", "http"))
+
+
+async def test_removal_ends_streams_and_the_last_one_closes_the_port(anna, browser):
+    async with phone_of(anna) as lost, phone_of(anna) as other:
+        async with lost.session.get(lost.address + "/inbox/unread") as stream:
+            assert (await browser.send("/phones/1/remove"))[1].count("Pixel") == 1
+            with pytest.raises(aiohttp.ClientError):
+                await asyncio.wait_for(stream.read(), 30)
+        assert [(await one.get("/"))[0] for one in (lost, other)] == [403, 200]
+        await anna.daemon.faces.browser.shut()
+        with pytest.raises(aiohttp.ClientConnectionError):
+            await other.get("/")
+        await anna.daemon.faces.browser.phones.pair()
+        assert (await other.get("/"))[0] == 403
+
+
+async def test_pairing_and_certificate_outlast_restarts_and_a_taken_port(tmp_path):
+    anna = Inside("Anna", tmp_path)
+    async with anna.running(), phone_of(anna) as phone:
+        jar = phone.session.cookie_jar
+    with socket.create_server(("127.0.0.1", URL(phone.address).port)):
+        async with anna.running() as daemon, browser_of(daemon) as computer:
+            assert "phones are cut off" in (await computer.get("/"))[1]
+    accepted = ssl.create_default_context(cafile=anna.folder / "keys" / "phones.pem")
+    anna.offset = 365 * DAY
+
+    async def is_served():
+        return (await anna.daemon.faces.browser.phones.phones()).phones[0].reachable
+
+    async with anna.running(), aiohttp.ClientSession(cookie_jar=jar) as session:
+        await until_so("the page", is_served, True)
+        answer = await session.get(phone.address, ssl=accepted)
+        assert "Hello, Anna" in await answer.text()
+
+
+async def test_a_proxy_gets_the_same_pairing_and_limits(anna, browser):
+    outer = "https://pkn.example.org"
+    await browser.send("/phones/address", address="PKN.example.org:443/")
+    assert f"{outer}/pair/" in (await browser.send("/phones"))[1]
+    async with phone_of(anna, pairs=False) as proxy:
+        passed = {"Host": "pkn.example.org", "X-Forwarded-For": "127.0.0.1"}
+        assert UNPAIRED in (await proxy.get("/", **passed))[1]
+        assert (await posted(proxy, code_of(anna), Origin=outer))[0] == 200
+        assert (await proxy.get("/", **passed))[0] == 200
+        assert CLOSED in (await proxy.get("/machine", **passed))[1]
+        assert (await proxy.get("/", Host="other.example"))[0] == 403
+        # Before the wrong port, neither the phone's cookie nor the computer's opens anything.
+        [cookie] = proxy.session.cookie_jar
+        renamed = f"pkn-{URL(browser.address).port}={cookie.value}"
+        assert (await Browser(proxy.session, browser.address).get("/", Cookie=renamed))[0] == 403
+        assert (await browser.get("/", **{"X-Forwarded-For": "127.0.0.1"}))[0] == 403
+
+
+@pytest.mark.parametrize(
+    "address", ["http://a.example", "https://a.example/pkn", "https://", "a b", "u@a", "a:x"]
+)
+def test_an_outer_address_is_a_host_with_tls(address):
+    with pytest.raises(DomainError, match="outer_address cannot be"):
+        parse_value("outer_address", address)
+
+
+def test_the_certificate_suits_phones_and_changes_only_when_it_must(tmp_path):
+    path, now = tmp_path / "phones.pem", 20_000 * DAY
+    path.write_text("damaged")
+    home = keep_certificate(path, ["10.0.0.2"], now)
+    both = keep_certificate(path, ["laptop.local"], now)
+    assert home != both == keep_certificate(path, ["10.0.0.2"], now + 700 * DAY)
+    assert keep_certificate(path, ["10.0.0.2"], now + 790 * DAY) != both
+    made = x509.load_pem_x509_certificate(path.read_bytes())
+    assert made.not_valid_after_utc - made.not_valid_before_utc <= timedelta(days=825)
+    assert made.signature_algorithm_oid == x509.SignatureAlgorithmOID.ECDSA_WITH_SHA256
+    assert x509.OID_SERVER_AUTH in made.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
