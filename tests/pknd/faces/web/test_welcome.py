@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest
+from pkn_protocol.control.people import ConnectRequest
 from tests.support.inside import Inside
 from tests.support.page import browser_of, published
 
@@ -19,12 +20,15 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path):
         await anna.daemon.social.circles.new("aero", CircleRequest())
         await published(anna, "# Home\n\nWind tunnels are booked here.", "aero")
         link = (await anna.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+        # In an office the two have met before the newcomer has a name.
+        address = new.daemon.network.directory.listening()[0]
+        assert not (await anna.daemon.network.directory.connect(ConnectRequest(address))).name
         assert "Welcome to pkn" in (await browser.get("/"))[1]
         assert (await browser.send("/welcome", name=" ", link=link))[0] == 422
         assert (await new.daemon.library.identity.identity()).name == ""
 
-        status, page = await browser.send("/welcome", name="Bruno", link=link[:-3])
-        assert status == 422 and 'value="Bruno"' in page and link[:-3] in page
+        status, page = await browser.send("/welcome", name="B", link=link[:-3])
+        assert status == 422 and 'value="B"' in page and link[:-3] in page
         status, page = await browser.send("/welcome", name="Bruno", link=f" {link}\n")
         assert status == 200 and 'class="front"' in page and "Wind tunnels are booked here." in page
         assert [one.name for one in (await anna.daemon.social.circles.circle("aero")).members] == ["Bruno"]
