@@ -34,6 +34,7 @@ from pkn_protocol.control import (
     work,
 )
 from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.control.edit_bases import EditBases
 from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
@@ -91,8 +92,11 @@ def _daemon(router: Router, to: Services) -> None:
 
 
 def _items(router: Router, to: Services) -> None:
+    bases = EditBases()
+
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
         detail = await to.items.show(ref, fetch=asked.fetch, timeout_s=_seconds(asked), hidden=asked.hidden)
+        bases.note(detail)
         if asked.hidden:
             return detail
         shared = tuple(replace(one, text=without_comments(one.text)) for one in detail.comments)
@@ -116,7 +120,7 @@ def _items(router: Router, to: Services) -> None:
     router.handle(items.PAYLOAD, payload)
     bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
     bind(items.HISTORY, to.items.history)
-    bind(items.EDIT, to.items.edit)
+    bind(items.EDIT, lambda ref, asked: to.items.edit(ref, bases.completed(asked)))
     bind(items.RETRACT, lambda ref, asked: to.items.retract(ref, archive=asked.archive))
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
