@@ -62,7 +62,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     try:
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     except DomainError as error:
-        if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM, ErrorCode.CONFLICT):
+        if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
             raise
         return await as_new(request, "It is no longer here. You can keep your text as a new one.")
 

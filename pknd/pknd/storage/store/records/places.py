@@ -84,8 +84,8 @@ def refresh_place(db: sqlite3.Connection, cid: Cid) -> None:
         return
     record = held.record
     is_stated = len(heads) == 1 and (item.path or not record.replaces)
-    path = item.path if is_stated else lasting_fields(db, cid).path
-    first = (get(db, cid) or held).record
+    path = item.path if is_stated else _inherited_path(db, cid)
+    first = record if record.id == cid else (get(db, cid) or held).record
     if row := _row(held.rowid, record, item, owner_of(db, cid) or record.author, path, first):
         insert_rows(db, _INSERT, _WIDTH, [row])
     _attach_pictures(db, _pictures_about(record, item))
@@ -116,6 +116,12 @@ def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
         (circle,),
     ).fetchone()
     return int(count)
+
+
+def _inherited_path(db: sqlite3.Connection, item: Cid) -> str | None:
+    # Most histories without a path never had one. A search for the field's name in CBOR spares decoding them.
+    query = "SELECT 1 FROM record WHERE item = ? AND instr(block, CAST('dpath' AS BLOB)) LIMIT 1"
+    return lasting_fields(db, item).path if db.execute(query, (item,)).fetchone() else None
 
 
 def _row(
