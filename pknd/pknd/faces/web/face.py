@@ -149,6 +149,7 @@ class Face:
             autoescape=select_autoescape(default=True),
             trim_blocks=True,
             lstrip_blocks=True,
+            auto_reload=False,
         )
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
@@ -173,7 +174,8 @@ class Face:
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""
-        for name in ("base", "parts", "collection/parts", "collection/menu", "home", "search", "found"):
+        shared = ("base", "parts", "inbox_link", "collection/parts", "collection/menu", "verdicts")
+        for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")
 
     async def near(self) -> Near:
