@@ -1,4 +1,4 @@
-"""Pictures of the page in the browser, with the gardens of the demo.
+"""Pictures of the page in the browser, with a team and the handbook of the demo.
 
 `python -m tools.docs.screenshots` takes them again. It needs chromium, and speaks to this machine alone.
 """
@@ -12,14 +12,13 @@ import shutil
 import sys
 import tempfile
 from pathlib import Path
-from typing import cast
 
-from demo.run import GARDENS, PEOPLE, Person, converse, holds, wait_for, write_together
+from demo.run import GARDENS, PEOPLE, Person, wait_for
 from PIL import Image
 from playwright.sync_api import Page, sync_playwright
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
-WIDTH = 1200
+WIDTH = 1280
 _COLOURS = 160
 # Chromium itself would speak to its maker's hosts.
 _QUIET = ("--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic")
@@ -30,8 +29,8 @@ def main() -> int:
     people = [Person(name, folder) for name in PEOPLE]
     try:
         with contextlib.redirect_stdout(io.StringIO()):
-            page = prepare(*people)
-        take(str(people[0].asked("web", "--no-browser")["url"]), page)
+            prepare(*people)
+        take(str(people[0].asked("web", "--no-browser")["url"]))
     finally:
         for person in people:
             person.pkn("down", show=False, may_fail=True)
@@ -39,43 +38,43 @@ def main() -> int:
     return 0
 
 
-def prepare(ada: Person, bruno: Person, chiara: Person) -> str:
-    """Start three daemons that have something to show; return the page that Ada and Bruno wrote."""
+def prepare(ada: Person, bruno: Person, chiara: Person) -> None:
+    """Start three daemons, and let them work on one handbook."""
     for person in (ada, bruno, chiara):
         person.pkn("up", "--name", person.name, "--listen", "127.0.0.1:0", "--no-mdns")
-        person.pkn("import", str(GARDENS / person.name.lower()), "--yes")
-    for friend in (bruno, chiara):
-        ada.pkn("connect", *cast("list[str]", friend.asked("status")["listen"]))
-        for one, other in ((ada, friend), (friend, ada)):
-            one.pkn("trust", str(other.asked("id")["id"]), other.name, "--yes")
-    converse(ada, chiara)
-    page = write_together(ada, bruno)
-    wait_for("the page to arrive", lambda: holds(chiara, page))
-    chiara.pkn("comment", page, "The wind on our cliffs carries gulls in the same way.")
-    wait_for("the comment to arrive", lambda: bool(ada.asked("show", page)["comments"]))
-    chiara.pkn("ask", "Which clouds promise good thermals?")
-    wait_for("the question to arrive", lambda: "good thermals" in ada.pkn("list"))
-    return page
+    bruno.pkn("circle", "new", "aero")
+    bruno.pkn("import", str(GARDENS.parent / "handbook"), "--to", "aero", "--kind", "page", "--yes")
+    link = bruno.pkn("invite", "--circle", "aero").strip()
+    for person in (ada, chiara):
+        person.pkn("join", link)
+    wait_for("the handbook", lambda: all(title in chiara.pkn("list") for title in ("Wind tunnel", "Keys")))
+    chiara.pkn("comment", "Wind tunnel", "--still-true")
+    chiara.pkn("comment", "Keys", "@Ada is the blue book still on your desk?")
+    chiara.pkn("ask", "Which glue holds on a foam wing?", "--to", "aero")
+    wait_for("the question", lambda: "Which glue" in ada.pkn("list"))
 
 
-def take(invitation: str, item: str) -> None:
-    """Write docs/page-search.png, docs/page-home.png and docs/page-item.png."""
+def take(invitation: str) -> None:
+    """Write docs/page-editor.png, docs/page-home.png and docs/page-item.png."""
     with sync_playwright() as playwright:
         # Chromium's sandbox does not start for root.
         flags = [*_QUIET, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
         view = browser.new_page(viewport={"width": WIDTH, "height": 800}, color_scheme="light")
         view.goto(invitation)
-        address = view.url.rstrip("/")
-        save(view, "home", 850)
-        view.goto(f"{address}/search?q=lift:+wing,+sail,+seed")
-        save(view, "search", 800)
-        view.goto(f"{address}/items/{item}")
-        save(view, "item", 1130)
+        view.get_by_role("link", name="aero", exact=True).click()
+        save(view, "home", 780)
+        view.get_by_role("link", name="Wind tunnel", exact=True).click()
+        save(view, "item", 860)
+        view.get_by_role("link", name="Edit", exact=True).click()
+        view.locator(".preview img").wait_for()
+        save(view, "editor", 800)
         browser.close()
 
 
 def save(view: Page, name: str, height: int) -> None:
+    view.wait_for_load_state()
+    view.mouse.move(0, 0)
     view.set_viewport_size({"width": WIDTH, "height": height})
     view.evaluate("document.activeElement.blur()")
     with Image.open(io.BytesIO(view.screenshot())) as picture:
