@@ -112,7 +112,7 @@ def suggest_and_ask(dario: Page, bruno: Node) -> None:
     bruno.pkn("merge", bruno.pkn("show", note)["comments"][0]["id"])
     visit(dario, dario.url, "The password is")
 
-    visit(dario, "/")
+    visit(dario, AERO)
     follow(dario, "Ask a question")
     dario.fill("#title", "Who takes receipts?")
     read(dario, "Submit your receipts")

@@ -95,7 +95,7 @@ class Person:
     sketch was not of that text, so that what is theirs is found by titles and tags alone. `vouch_withdrawn`,
     in the answer to an act alone: we vouched until then, and it ended that too. `granted`: they let the user
     read what they publish to trusted people, at one time at least.
-    `circles` names the circles that they share with the user.
+    `circles` names the circles that they share with the user, and `member_name` is their name there.
     """
 
     id: str
@@ -114,6 +114,7 @@ class Person:
     vouch_withdrawn: bool = False
     granted: bool = False
     circles: tuple[str, ...] = ()
+    member_name: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,7 +27,7 @@ def path_problem(path: str) -> str | None:
     if UNFIT.search(path):
         return "it has a control character"
     if "." in names or ".." in names:
-        return '"." and ".." are no names of folders'
+        return '"." and ".." are not folder names'
     if not all(name and name == name.strip(" ") for name in names):
         return "a name is empty, or has a space at its start or end"
     if len(names) > MOST_LEVELS:

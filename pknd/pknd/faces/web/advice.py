@@ -21,7 +21,7 @@ WAYS: Mapping[Step, Way] = {
     Step.SEARCH: Way("Search for it", "/search?q={words}"),
     Step.SHOW_HISTORY: Way("See its versions", "/items/{item}#versions"),
     Step.DROP_VERSIONS: Way("Delete its old versions", "/items/{item}#drop"),
-    Step.MERGE_VERSIONS: Way("Join its versions", "/items/{item}/merge"),
+    Step.MERGE_VERSIONS: Way("Merge its versions", "/items/{item}/merge"),
     Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
     Step.RETRACT_ITEM: Way("Open it, to delete it", "/items/{item}"),
     Step.RESTORE_VERSION: Way("See its versions", "/items/{item}#versions"),

@@ -36,7 +36,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
     if not any(map(str.isalnum, words)):
         return web.Response(content_type="text/html")
     result = await final_result(
-        services.query.query(QueryRequest(words, limit=_TEXTS, scope=Scope.LOCAL, words_only=True))
+        services.query.query(QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True))
     )
     experts = (await services.discovering.who(WhoRequest(words))).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
@@ -44,6 +44,6 @@ async def _question(request: web.Request) -> web.StreamResponse:
         request,
         "asking_hints.html",
         near=await face.speakers(),
-        found=result.hits,
+        found=[one for one in result.hits if not (one.media_type or "").startswith("image/")][:_TEXTS],
         people=[(one, services.items.mentions.words_for(one.author)) for one in people[:_PEOPLE]],
     )

@@ -80,8 +80,8 @@ def speaker(
 
 def speaker_of(person: Person, via: str | None = None) -> Speaker:
     """Place a person that the list of people has."""
-    name = person.petname or person.name or person.id[-10:]
-    claimed = person.petname is None
+    name = person.petname or person.member_name or person.name or person.id[-10:]
+    claimed = not (person.petname or person.member_name)
     return speaker(
         person.id,
         name,

@@ -67,7 +67,7 @@ class Links:
         return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
 
     def _link(self, link: re.Match[str]) -> str:
-        """Lead a copied address to the reader's own page, and say why a wiki link leads to no item."""
+        """Lead a copied address to the reader's own page, and say why a link leads to no item."""
         href, rest, words = link.groups()
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in words and (target := self._linked.get(address[1])):
@@ -76,8 +76,11 @@ class Links:
         elif link_key(plain := html.unescape(href)) in self._missing:
             more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
             rest += f' title="This page does not exist yet{more}."'
-        elif self._explains and plain.startswith("[[") and name_in_link(plain) and not self.item(plain):
-            rest += ' title="It has not arrived yet, or it is not shared with you."'
+        elif self._explains and name_in_link(plain) and not self.item(plain):
+            if plain.startswith("[["):
+                rest += ' title="It has not arrived yet, or it is not shared with you."'
+            else:
+                rest += ' title="This path leads to no page or file that you can read."'
         return f'<a href="{href}"{rest}>{words}'
 
     def _embedded(self, picture: re.Match[str]) -> str:

@@ -31,6 +31,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, collection, query_languages
 from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.places import place_of
 
 if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
@@ -95,14 +96,15 @@ class Discovering:
         return await self._env.store.read(work)
 
     def related_to(self, db: sqlite3.Connection, held: Held, limit: int) -> list[Held]:
-        """Find the items that are like another, most similar first."""
+        """Find the items that are like another, most similar first, without attachments."""
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
         query, question = _query_like(db, held), self._meaning.like(db, held.rowid)
         hits = self._matches(db, query, question, self._people.view, limit + _OWN_VERSIONS, weights)
         others = [hit.held for hit in hits if hit.held.record.item_id != held.record.item_id]
-        return others[:limit]
+        places = ((one, place_of(db, one.record.item_id)) for one in others)
+        return [one for one, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
         """Tell whether the user is one of those who know most about a question, by its own words."""
