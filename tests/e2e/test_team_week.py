@@ -45,6 +45,9 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         suggest_and_ask(dario, bruno)
         share_and_delete(chiara, dario)
 
+        visit(dario, f"/people/{anna.id}", "Anna is in aero with you")
+        assert "Rename" not in dario.inner_text("main"), "naming a colleague would trust them"
+
         anna.pkn("circle", "remove", "aero", "Chiara")
         visit(dario, "/", "has left the circle")
         visit(dario, "/folder?circle=aero&path=/Workshop", "Wing repair")

@@ -63,7 +63,7 @@ def take(invitation: str) -> None:
         view = browser.new_page(viewport={"width": WIDTH, "height": 800}, color_scheme="light")
         view.goto(invitation)
         view.get_by_role("link", name="aero", exact=True).click()
-        save(view, "home", 780)
+        save(view, "home", 880)
         view.get_by_role("link", name="Wind tunnel", exact=True).click()
         save(view, "item", 860)
         view.get_by_role("link", name="Edit", exact=True).click()

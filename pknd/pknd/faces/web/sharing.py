@@ -36,9 +36,8 @@ async def _change(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
     wanted, change = _wanted(fields), face.services.pages.readers.change
-    if field(fields, "kind") == "usual" and any(
-        one.name == field(fields, "to") for one in await face.circles()
-    ):
+    circles = [one.name for one in await face.circles()]
+    if field(fields, "kind") == "usual" and field(fields, "to") in circles:
         wanted = replace(wanted, kind=Kind.PAGE)
     try:
         done = await change(ref, replace(wanted, dry_run=True))
