@@ -40,6 +40,8 @@ check: $(STAMP)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
+	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli
+	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
 	$(BIN)/lint-imports
 	$(BIN)/python -m tests.packaging.licences
 	$(BIN)/python tools/docs/generate.py --check

@@ -188,7 +188,9 @@ class Transport:
         data = b"" if body is None else json.dumps(body).encode("ascii")
         headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
         connection = self._connection(seconds)
-        guard = Guard(self._answers, connection.give_up, self._not_answering, self._tell_stalled)
+        guard = Guard(
+            lambda: self._answers(connection), connection.give_up, self._not_answering, self._tell_stalled
+        )
         try:
             with _explained(seconds, guard):
                 try:
@@ -219,7 +221,7 @@ class Transport:
     def _connection(self, seconds: float | None) -> _Connection:
         return _Connection(self._home, self._socket, self._start_hint, seconds)
 
-    def _answers(self) -> bool:
+    def _answers(self, waiting: _Connection) -> bool:
         """Tell whether the daemon answers any request. An error reply counts too."""
         connection = self._connection(PROBE_SECONDS)
         try:
@@ -227,8 +229,10 @@ class Transport:
             connection.exchange("GET", "/v1/", {}, b"").body.read()
         except (TimeoutError, BlockingIOError):
             return False
-        except (BadReply, OSError, Error):
-            # The daemon is ending, which the waiting request notices by itself.
+        except (BadReply, OSError, Error) as error:
+            # The daemon is ending. Under Wine the connections of a killed one may stay open.
+            if isinstance(error, NotRunning) and not isinstance(error, Starting):
+                waiting.give_up()
             return True
         finally:
             connection.close()

@@ -6,25 +6,24 @@ import errno
 import fcntl
 import os
 import signal
-import socket
 import stat
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pkn_protocol.control.socket_rules import FOLDER_MODE, check_folder, check_peer, socket_path
+from pkn_protocol.control.socket_rules import FOLDER_MODE, socket_path
 from pkn_system.interface import ControlListener, System
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
+    from socket import socket
     from subprocess import Popen
 
 assert sys.platform != "win32"
 
 _OTHERS = stat.S_IRWXG | stat.S_IRWXO
-_SOCKET_UMASK = 0o177
 
 
 class Posix(System):
@@ -120,24 +119,24 @@ class Posix(System):
         return Path(socket_path(str(home), os.geteuid()))
 
     def listen_for_control(self, path: Path) -> ControlListener:
-        return _UnixListener(path)
+        from pkn_system.unix_socket import UnixListener
 
-    def connect_to_control(self, path: Path, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
-        path.lstat()
-        _check_folder(path.parent)
-        with ExitStack() as on_failure:
-            connection = on_failure.enter_context(socket.socket(socket.AF_UNIX))
-            connection.settimeout(seconds)
-            connection.connect(str(path))
-            check_peer(sys.platform, connection.getsockopt, os.geteuid())
-            on_failure.pop_all()
-        return connection, {}
+        return UnixListener(path)
 
-    def allow_rebinding(self, listener: socket.socket) -> None:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    def connect_to_control(self, path: Path, seconds: float) -> tuple[socket, Mapping[str, str]]:
+        from pkn_system.unix_socket import connect
 
-    def share_port(self, connection: socket.socket) -> None:
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        return connect(path, seconds), {}
+
+    def allow_rebinding(self, listener: socket) -> None:
+        from socket import SO_REUSEADDR, SOL_SOCKET
+
+        listener.setsockopt(SOL_SOCKET, SO_REUSEADDR, 1)
+
+    def share_port(self, connection: socket) -> None:
+        from socket import SO_REUSEPORT, SOL_SOCKET
+
+        connection.setsockopt(SOL_SOCKET, SO_REUSEPORT, 1)
 
     def terminal_name(self, descriptor: int) -> str:
         device = os.ttyname(descriptor).removeprefix("/dev/").replace("/", "-")
@@ -167,34 +166,3 @@ class Posix(System):
             subprocess.run(["/bin/sh", "-c", script, program, path], check=False)
 
         return show
-
-
-class _UnixListener(ControlListener):
-    """A socket of mode 0600 from its first moment, in a folder that the user owns."""
-
-    def __init__(self, path: Path) -> None:
-        with suppress(FileExistsError):
-            path.parent.mkdir(mode=FOLDER_MODE)
-        _check_folder(path.parent)
-        if os.path.lexists(path):
-            if not stat.S_ISSOCK(path.lstat().st_mode):
-                raise FileExistsError(path)
-            path.unlink()
-        self.socket = socket.socket(socket.AF_UNIX)
-        before = os.umask(_SOCKET_UMASK)
-        try:
-            self.socket.bind(str(path))
-        except OSError:
-            self.socket.close()
-            raise
-        finally:
-            os.umask(before)
-
-    def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
-        check_peer(sys.platform, connection.getsockopt, os.geteuid())
-
-
-def _check_folder(folder: Path) -> None:
-    about = folder.lstat()
-    is_link = not stat.S_ISDIR(about.st_mode)
-    check_folder(str(folder), mode=about.st_mode, owner=about.st_uid, is_link=is_link, user_id=os.geteuid())

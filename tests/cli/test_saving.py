@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pkn_cli.saving import safe_name, save
+from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
 from tests.cli.shapes import DETAIL
@@ -65,13 +66,7 @@ def test_a_saved_file_and_its_folder_reach_the_disk_and_not_only_the_drive(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """On macOS fsync alone ends in the drive's cache."""
-    command, synced = 51, []
-
-    def control(descriptor: int, asked: int) -> None:
-        assert asked == command
-        synced.append(os.fstat(descriptor).st_ino)
-
-    monkeypatch.setattr("pkn_cli.saving._FULL_SYNC", command)
-    monkeypatch.setattr("fcntl.fcntl", control)
+    synced: list[int] = []
+    monkeypatch.setattr(system, "sync_file", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
     save(str(tmp_path / "text"), [b"text"])
     assert synced == [(tmp_path / "text").stat().st_ino, tmp_path.stat().st_ino]

@@ -7,6 +7,8 @@ import string
 import tarfile
 from pathlib import Path
 
+import pytest
+
 from tests.support.documents import DATED, MAKERS, docx
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.media_files import pdf
@@ -44,6 +46,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
         assert "it is damaged" in anna.run("publish", str(tmp_path / "cut.docx")).stderr
 
 
+@pytest.mark.needs("posix")
 def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
     """Release 0.2.0 imported one document of each format into this home, for trusted people."""
     with tarfile.open(Path(__file__).parent / "homes" / "documents-20.tar.gz") as archive:

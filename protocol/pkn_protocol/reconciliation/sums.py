@@ -7,7 +7,7 @@ constant work, the order does not matter, and at this width no set can be found 
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import date
 from functools import lru_cache
 from hashlib import sha256, shake_256
 
@@ -36,7 +36,7 @@ def period_of(kind_is_standing: bool, time: int) -> int:
 @lru_cache(maxsize=1024)
 def _month_of(day: int) -> int:
     # Times up to 2^48 ms reach beyond the calendar of datetime, whose last month serves for all later ones.
-    moment = datetime.fromtimestamp(min(day * (_DAY_MS // 1000), 253_402_300_799), UTC)
+    moment = date.fromordinal(min(date(1970, 1, 1).toordinal() + day, date.max.toordinal()))
     return (moment.year - 1970) * 12 + moment.month
 
 

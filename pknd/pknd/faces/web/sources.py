@@ -180,9 +180,10 @@ async def _unfollow(face: Face, fields: _Fields) -> dict[str, object]:
 
 
 def _folder(fields: _Fields) -> str:
+    # Explorer's "Copy as path" adds quotes.
     # Unlike pathlib's, these raise nothing for an unknown user or an overlong name.
-    path = os.path.expanduser(field(fields, "path").strip())  # noqa: PTH111
-    if not (path.startswith("/") and os.path.isdir(path)):  # noqa: PTH112
+    path = os.path.expanduser(field(fields, "path").strip().strip('"'))  # noqa: PTH111
+    if not (Path(path).is_absolute() and os.path.isdir(path)):  # noqa: PTH112
         raise DomainError(
             ErrorCode.BAD_REQUEST, f'there is no folder "{path}"', "give its whole path, such as ~/notes"
         )

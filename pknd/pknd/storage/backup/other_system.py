@@ -32,14 +32,26 @@ def adopt_paths(home: Home) -> tuple[str, ...]:
                 f"UPDATE OR REPLACE {table} SET {column} = respelled({column})"  # noqa: S608
                 f" WHERE {rows} AND {column} <> respelled({column})"
             )
-        for number, listed in db.execute("SELECT number, paths FROM import_run").fetchall():
-            paths = [_respelled(path.encode("latin-1")).decode("latin-1") for path in json.loads(listed)]
-            db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (json.dumps(paths), number))
-        foreign = "FROM followed_folder WHERE path <> respelled(path)"
-        dropped = [path.decode("utf-8", "replace") for (path,) in db.execute(f"SELECT path {foreign}")]
-        db.execute(f"DELETE FROM followed_file WHERE folder IN (SELECT number {foreign})")  # noqa: S608
-        db.execute(f"DELETE {foreign}")
+        # The backup may be older than these tables.
+        tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
+        if "import_run" in tables:
+            _respell_imports(db)
+        dropped = _drop_followed(db) if "followed_folder" in tables else []
     return (*dropped, *_drop_backup_folder(home.config))
+
+
+def _respell_imports(db: sqlite3.Connection) -> None:
+    for number, listed in db.execute("SELECT number, paths FROM import_run").fetchall():
+        paths = [_respelled(path.encode("latin-1")).decode("latin-1") for path in json.loads(listed)]
+        db.execute("UPDATE import_run SET paths = ? WHERE number = ?", (json.dumps(paths), number))
+
+
+def _drop_followed(db: sqlite3.Connection) -> list[str]:
+    foreign = "FROM followed_folder WHERE path <> respelled(path)"
+    dropped = [path.decode("utf-8", "replace") for (path,) in db.execute(f"SELECT path {foreign}")]
+    db.execute(f"DELETE FROM followed_file WHERE folder IN (SELECT number {foreign})")  # noqa: S608
+    db.execute(f"DELETE {foreign}")
+    return dropped
 
 
 def _respelled(path: bytes) -> bytes:

@@ -294,7 +294,7 @@ def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_pa
     with pytest.raises(HomeInUse, match=str(os.getpid())):
         HomeLock(tmp_path)
     lock.release()
-    assert (tmp_path / "lock").read_text() == ""
+    assert (tmp_path / "lock").read_text() == "\n"
     lock.release()
     HomeLock(tmp_path).release()
 

@@ -32,8 +32,9 @@ class HomeLock:
     def release(self) -> None:
         """Release the lock. Repeated calls are harmless."""
         if self._descriptor >= 0:
-            # Another process will get this number.
+            # The number will be used again. One byte stays, to keep room for the next on a full disk.
             with suppress(OSError):
-                os.ftruncate(self._descriptor, 0)
+                system.write_at(self._descriptor, b"\n", 0)
+                os.ftruncate(self._descriptor, 1)
             os.close(self._descriptor)
             self._descriptor = -1
