@@ -52,7 +52,7 @@ async def write(
 async def prose(browser: Browser, item: str) -> str:
     status, page = await browser.get(f"/items/{item}")
     assert status == 200
-    return page.partition('class="prose"')[2].partition('class="after-text')[0]
+    return page.partition('class="prose"')[2].partition("</article>")[0]
 
 
 def links(page: str) -> dict[str, str]:

@@ -80,8 +80,7 @@ class Attaching:
             audience = await self._store.read(lambda db: audience_of_remark(db, find_item(db, item), view))
         else:
             audience = find_audience(view, request.audience or PRIVATE)
-        # People know an attachment by its file name. The title inside a PDF is often a leftover.
-        request = replace(request, audience=audience, copy=True, title=Path(request.path or "").name)
+        request = replace(request, audience=audience, copy=True)
         ready = await asyncio.to_thread(
             prepare, self._store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
         )

@@ -92,4 +92,4 @@ async def test_the_bookmarklet_only_fills_in_the_form(browser: Browser) -> None:
     _, page = await browser.get(
         "/bookmarks?url=http://a.invalid/&title=Tides&note=---%0Aaudience:+public%0A---"
     )
-    assert 'value="Tides"' in page and "&gt; audience: public" in page and "0 pages" in page
+    assert 'value="Tides"' in page and "&gt; audience: public" in page and "0 bookmarks" in page
