@@ -1,5 +1,8 @@
 """Texts are found despite typing errors, other compounds, other word forms and pasted quotes."""
 
+import asyncio
+import tarfile
+
 import pytest
 
 from pkn_protocol.control.discovering import WhoRequest
@@ -8,7 +11,8 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.languages import guess_language
 from pknd.library.search.second_try import final_result
-from tests.support.inside import Inside
+from tests.support.homes import HOMES
+from tests.support.inside import Inside, until, until_so
 from tests.support.liar import Liar
 from tests.support.links import linked
 
@@ -47,6 +51,10 @@ async def ask(daemon, words, **more):
 
 async def titles(daemon, words, **more):
     return [hit.title for hit in (await ask(daemon, words, **more)).hits]
+
+
+async def is_arriving(daemon):
+    return (await ask(daemon, "zeppelin", scope=Scope.LOCAL)).arriving
 
 
 def marked(hit):
@@ -110,3 +118,55 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
         result = await ask(daemon, "zeppelin")
         assert (result.arriving, result.complete) == (True, False)
         assert (await ask(daemon, "receipt")).complete
+
+
+async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):
+    for text in (
+        "# Mail\n\nLog in with your badge.",
+        "# Fire\n\nA log is in the shed.",
+        "# Setting up\n\nAsk.",
+    ):
+        await daemon.library.items.publish(PublishRequest(text=text))
+    assert await titles(daemon, "login") == ["Mail"]
+    assert await titles(daemon, "setup") == ["Setting up"]
+    assert await titles(daemon, "login -badge") == await titles(daemon, "logout") == []
+    for word in ("login", "workflow"):
+        assert (await daemon.library.discovering.who(WhoRequest(word))).people
+
+
+async def test_notes_and_comments_of_a_released_home_get_their_word_forms(tmp_path):
+    """The program of schema 20 wrote the home, with a comment on its Italian and on its Polish note."""
+    anna = Inside("Anna", tmp_path)
+    with tarfile.open(HOMES / "languages-20.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    anna.folder.chmod(0o700)
+    async with anna.running() as daemon:
+        await until_so("all to be read again", lambda: is_arriving(daemon), False)
+        for title, words in (
+            ("Orto", "pomodori pomodoro zucchine zucchina"),
+            ("Jutro", "książka gazety gazeta"),
+        ):
+            for word in words.split():
+                assert await titles(daemon, word, as_typed=True) == [title], word
+
+
+async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp_path, monkeypatch):
+    async with Inside("Ben", tmp_path).running() as ben:
+        asked, let_through = asyncio.Event(), asyncio.Event()
+        fetch = ben.network.fetcher.fetch_small
+
+        async def slowly(wanted):
+            asked.set()
+            await let_through.wait()
+            return await fetch(wanted)
+
+        monkeypatch.setattr(ben.network.fetcher, "fetch_small", slowly)
+        await daemon.library.items.publish(PublishRequest(text="# Long\n\n" + "many words " * 500))
+        for one, other in ((daemon, ben), (ben, daemon)):
+            await one.social.people.trust(did_key(other.social.people.view.me), petname="Friend")
+        await ben.network.channel.dial("127.0.0.1", daemon.network.channel.port)
+        await until("the texts to be asked for", asked.is_set)
+        await until_so("Ann to have all", lambda: is_arriving(daemon), False)
+        assert await is_arriving(ben)
+        let_through.set()
+        await until_so("Ben to have all", lambda: is_arriving(ben), False)

@@ -72,7 +72,7 @@ class LibraryWing:
         self.collections = Collections(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
-        self.queries = Queries(env, config, people, channel, sync, fetcher.withheld, holders, meaning)
+        self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
         self.news = NewsFeed(env, config, people, gatherer, holders)

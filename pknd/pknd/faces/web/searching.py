@@ -14,7 +14,7 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
-from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
+from pkn_protocol.control.query import QueryRequest, QueryResult, Scope, Suggestion
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.values import value_class
@@ -74,6 +74,11 @@ class _Wanted:
             "as_typed": "1" if self.as_typed else None,
         }
         return "/search?" + urlencode({name: value for name, value in {**now, **changes}.items() if value})
+
+    def address_with(self, meant: Suggestion) -> str:
+        """The address of the same search with a suggested word."""
+        typed = re.compile(rf"\b{re.escape(meant.word)}\b", re.IGNORECASE)
+        return self.address(q=typed.sub(lambda _: meant.instead, self.words))
 
 
 _SINCE = {"week": 7, "month": 31, "year": 366}

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, product
 
@@ -20,6 +21,8 @@ from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.term_vector import packed_stems
 from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.values import value_class
+from pknd.library.search.local import LocalHit
+from pknd.library.search.texts import TextOf
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of, with_stems_in_a_row
 from pknd.storage.store.index.vocabulary import stems_beginning_with
@@ -31,6 +34,9 @@ _MOST_CHARS = 32
 _MOST_EXAMINED = 1000
 """Of the texts with both parts, the newest are examined for the parts in a row."""
 _MOST_FOUND = 40
+_WITH_PARTICLE = re.compile("([a-z]{3,12})(in|on|up|out|off|down|over)s?")
+_MOST_READ, _MOST_READ_CHARS = 60, 300_000
+"""Of the texts with a verb, the newest are read for its particle, which as a stop word is in no index."""
 
 
 def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]) -> Query:
@@ -54,15 +60,24 @@ def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Coll
 
 @value_class
 class Parted:
-    """A `word` of a query, and the documents that write it as two words with these `stems`."""
+    """A `word` of a query, and the documents that write it as two words with these `stems`.
+
+    A verb with a particle has one stem, and is told by how it is `written`.
+    """
 
     word: str
-    stems: tuple[int, int]
+    stems: tuple[int, ...]
     docs: tuple[int, ...]
+    written: re.Pattern[str] | None = None
 
 
 def parted(
-    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], unknown: Collection[str]
+    db: sqlite3.Connection,
+    index: IndexReader,
+    query: Query,
+    langs: Collection[str],
+    unknown: Collection[str],
+    text_of: TextOf,
 ) -> list[Parted]:
     """Find the words that some texts write as two. Of a long question only the `unknown` ones are tried."""
     words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
@@ -72,7 +87,7 @@ def parted(
         for at in range(_LEAST_PART, len(word) - _LEAST_PART + 1)
     ]
     held = index.held(stem for _, first, second in cuts for stem in first | second)
-    found = []
+    found = [one for word in dict.fromkeys(words) if (one := _with_particle(db, index, word, text_of))]
     for word, first, second in cuts:
         for one, other in product(first & held, second & held):
             both = np.intersect1d(index.documents([one])[0], index.documents([other])[0], assume_unique=True)
@@ -82,7 +97,40 @@ def parted(
     return found
 
 
-def scored_as_joined(
+def _with_particle(db: sqlite3.Connection, index: IndexReader, word: str, text_of: TextOf) -> Parted | None:
+    """Find "log in" and "logged in" for `login`."""
+    parts = _WITH_PARTICLE.fullmatch(word)
+    if parts is None or not (stems := whole_stems(parts[1], "en")[:1]):
+        return None
+    written = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
+    docs, chars = [], 0
+    for doc in reversed(index.documents(stems)[0][-_MOST_READ:].tolist()):
+        held = get_row(db, doc)
+        if held is not None and isinstance(item := held.record.body, Item):
+            text = text_of(db, held) or ""
+            if written.search(item.title) or written.search(text):
+                docs.append(doc)
+            if (chars := chars + len(text)) >= _MOST_READ_CHARS:
+                break
+    return Parted(word, tuple(stems), tuple(docs), written) if docs else None
+
+
+def with_parted(
+    db: sqlite3.Connection,
+    hits: list[LocalHit],
+    words: Sequence[Parted],
+    query: Query,
+    statistics: Statistics,
+    ranked: Callable[..., list[LocalHit]],
+) -> list[LocalHit]:
+    """Add the documents that part words. `ranked` is the `local_query` that found the hits."""
+    if not words:
+        return hits
+    added = ranked(scored=_scored_as_joined(db, words, query, statistics))
+    return sorted({hit.held.rowid: hit for hit in hits + added}.values(), key=lambda hit: -hit.rank.score)
+
+
+def _scored_as_joined(
     db: sqlite3.Connection, words: Sequence[Parted], query: Query, statistics: Statistics
 ) -> Iterator[tuple[int, float]]:
     """Score the documents that part words as if they did not, unless they have an excluded word."""
@@ -95,11 +143,17 @@ def scored_as_joined(
         if excluded and (vector.counts(excluded) or not excluded.isdisjoint(names_of(item))):
             continue
         for one in words:
-            two = packed_stems(one.stems)
+            if one.written is None:
+                two = packed_stems(one.stems)
+                times = vector.stems.count(two)
+                in_title = two in packed_stems(whole_stems(item.title, item.lang or ""))
+            else:
+                times, in_title = int(doc in one.docs), one.written.search(item.title) is not None
+            # The parts stay, since they may be words of the query too.
             vector = vector._replace(
-                stems=vector.stems.replace(two, packed_stems([min(word_stems(one.word, ()))]))
+                stems=vector.stems + packed_stems([min(word_stems(one.word, ()))] * times)
             )
-            if two in packed_stems(whole_stems(item.title, item.lang or "")):
+            if in_title:
                 item = replace(item, title=f"{item.title} {one.word}")
         yield doc, full_text_score(item, vector, query, statistics)
 

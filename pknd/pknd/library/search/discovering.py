@@ -14,12 +14,13 @@ from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import RankedExpert, experts, may_know
-from pkn_protocol.search.query import BadQuery, Query
+from pkn_protocol.search.query import BadQuery
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pknd.base.errors import DomainError
 from pknd.library.authoring.references import find_item
 from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.search.compounds import with_parted
 from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.strangers import Strangers
@@ -69,7 +70,7 @@ class Discovering:
 
         def work(db: sqlite3.Connection) -> Experts:
             understood = self._understood(db, request)
-            ranked, held = self._experts(db, understood.query, view, question, private=request.private)
+            ranked, held = self._experts(db, understood, view, question, private=request.private)
             return Experts(
                 request.query,
                 tuple(
@@ -115,14 +116,14 @@ class Discovering:
     def _experts(
         self,
         db: sqlite3.Connection,
-        query: Query,
+        understood: Understood,
         view: PeopleView,
         question: Question | None = None,
         *,
         private: bool = True,
     ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
         """Collect the people with what they published; questions do not count."""
-        hits = self._matches(db, query, question, view, MATCHES)
+        hits = self._matches(db, understood, question, view, MATCHES)
         known = [
             hit
             for hit in hits
@@ -150,12 +151,13 @@ class Discovering:
     def _matches(
         self,
         db: sqlite3.Connection,
-        query: Query,
+        understood: Understood,
         question: Question | None,
         view: PeopleView,
         limit: int,
         rank_weights: Weights | None = None,
     ) -> list[LocalHit]:
+        query = understood.query
         if not query.terms and question is None:
             return []
         index = IndexReader(db)
@@ -175,11 +177,12 @@ class Discovering:
             index=index,
             rank_weights=rank_weights or self._config.config.rank_weights,
         )
+        hits = with_parted(db, ranked(), understood.parted, query, statistics, ranked)
         if question is None:
-            return ranked()
+            return hits
         return question.blended(
             db,
-            ranked(),
+            hits,
             query,
             statistics,
             wanted,
@@ -190,12 +193,12 @@ class Discovering:
         )
 
 
-def _query_like(db: sqlite3.Connection, held: Held) -> Query:
+def _query_like(db: sqlite3.Connection, held: Held) -> Understood:
     classes = terms_of(held.record).classes
     index = IndexReader(db)
     frequencies = {stem: index.frequency([stem], public_only=False) for stem in classes}
     documents = collection(db, public_only=False).documents
-    return query_of_stems(telling_stems(classes, frequencies, documents))
+    return Understood(query_of_stems(telling_stems(classes, frequencies, documents)))
 
 
 def _expert(

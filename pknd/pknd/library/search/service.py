@@ -26,7 +26,7 @@ from pknd.base.errors import DomainError
 from pknd.base.services import QueryUpdate
 from pknd.library.items.summaries import Holders
 from pknd.library.search.comments import with_commented
-from pknd.library.search.compounds import scored_as_joined
+from pknd.library.search.compounds import with_parted
 from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
@@ -41,7 +41,7 @@ from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
-from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -73,7 +73,7 @@ class Queries:
         people: CurrentView,
         network: Network,
         sync: Sync,
-        withheld: WithheldTexts,
+        fetcher: Fetcher,
         holders: Callable[[], Holders],
         meaning: Meaning,
     ) -> None:
@@ -83,12 +83,12 @@ class Queries:
         self._people = people
         self._network = network
         self._sync = sync
-        self._withheld = withheld
+        self._fetcher = fetcher
         self._strangers = Strangers()
         texts = Texts(env.store.files)
         self._text_of = texts.of
         self._holders = holders
-        self._incoming = PeerAnswers(env, config, people, withheld)
+        self._incoming = PeerAnswers(env, config, people, fetcher.withheld)
         self._silences: dict[DeviceId, int] = {}
         self._slow: set[DeviceId] = set()
 
@@ -146,10 +146,12 @@ class Queries:
         )
 
     def _are_records_arriving(self) -> bool:
-        near = self._people.view.distances
-        return self._sync.progress().known > 0 or any(
-            peer.link.peer.author in near and not peer.in_step.is_set()
-            for peer in self._sync.peers().values()
+        """Strangers do not count, since they could announce records for ever."""
+        view, progress = self._people.view, self._sync.progress_by_device()
+        return any(
+            progress[device].known > 0 or not peer.in_step.is_set()
+            for device, peer in self._sync.peers().items()
+            if (author := peer.link.peer.author) in view.distances or author in view.writers
         )
 
     def _is_in_step(self, device: DeviceId) -> bool:
@@ -160,7 +162,7 @@ class Queries:
         """Search the own disk. A short result is made in the same call, since each change of thread takes
         time. It is the final one if this device is `alone` to answer."""
         question, problem = (None, "") if request.words_only else await self._meaning.question(request.query)
-        view, withheld, holders = self._people.view, self._withheld.records, self._holders()
+        view, withheld, holders = self._people.view, self._fetcher.withheld.records, self._holders()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
@@ -213,9 +215,7 @@ class Queries:
             withheld=withheld,
         )
         hits = scored_by_texts(db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted)
-        if parted := found.understood.parted:
-            hits += ranked(scored=scored_as_joined(db, parted, query, statistics))
-            hits = list({hit.held.rowid: hit for hit in hits}.values())
+        hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
         hits, found.comments = with_commented(
             db,
             hits,
@@ -375,7 +375,7 @@ class Queries:
             groups = await found.grouped(view, request)
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
-        arriving = found.unread or self._are_records_arriving()
+        arriving = found.unread or self._fetcher.is_fetching_new or self._are_records_arriving()
         return QueryResult(
             query=request.query,
             complete=complete and (bool(shown.hits) or not arriving),

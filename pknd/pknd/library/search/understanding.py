@@ -52,7 +52,7 @@ def understand(
     query = joined(db, index, query, langs)
     index.look_up(query.stems)
     unknown = unknown_words(query, index)
-    in_two = parted(db, index, query, langs, unknown[:MOST_WORDS])
+    in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]
     meant = suggestions(db, index, query, unknown, langs, wanted, text_of)
     # More unknown words are another language or subject, and no slips.

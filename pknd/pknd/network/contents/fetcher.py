@@ -131,6 +131,8 @@ class Fetcher:
         self._wake = Wakeup()
         self._news = 0
         """Calls of `look_for_work`."""
+        self.is_fetching_new = False
+        """The background fetch is at contents that it has not tried before."""
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
 
     def _links(self) -> Sequence[PeerLink]:
@@ -152,7 +154,10 @@ class Fetcher:
                 # Another device of the user may have fetched them meanwhile.
                 self._not_had[1].clear()
             await self._records_come_first()
-            tried = await self._background() if self._links() else set()
+            try:
+                tried = await self._background(before) if self._links() else set()
+            finally:
+                self.is_fetching_new = False
             if tried - before:
                 pause = FIRST_RETRY_S
             else:
@@ -252,7 +257,7 @@ class Fetcher:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
 
-    async def _background(self) -> set[Cid]:
+    async def _background(self, before: set[Cid]) -> set[Cid]:
         """Try each wanted content once, and return the records that were tried."""
         view, files = self._people.view, self._env.store.files
         if files.spoiled:
@@ -281,6 +286,7 @@ class Fetcher:
             )
             if not listed:
                 return tried
+            self.is_fetching_new = any(cid not in before for _, cid in listed)
             async with aclosing(self._fetch_listed(listed)) as steps:
                 async for done in steps:
                     tried.update(done)

@@ -66,3 +66,19 @@ def test_counted_words_are_found_without_their_lists_and_go_with_the_last_docume
     assert stems_beginning_with(db, "żół", ["en"])
     add(db, 2, "Note", "ordinary")
     assert db.execute("SELECT * FROM word").fetchall() == [("note", 147), ("ordinary", 147)]
+
+
+def test_a_counted_word_leaves_the_file_with_its_document(db: sqlite3.Connection, tmp_path: Path) -> None:
+    def is_on_disk() -> bool:
+        db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+        return any(b"xylotomist" in path.read_bytes() for path in tmp_path.glob("pkn.db*"))
+
+    db.execute("BEGIN")
+    for doc in range(1, 150):
+        add(db, doc, "Note", "xylotomist" if doc == 1 else "ordinary")
+    while not is_tidy(db):
+        tidy_some(db)
+    db.execute("COMMIT")
+    assert is_on_disk()
+    remove_document(db, 1)
+    assert not is_on_disk()
