@@ -170,3 +170,9 @@ async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp
         assert await is_arriving(ben)
         let_through.set()
         await until_so("Ben to have all", lambda: is_arriving(ben), False)
+
+
+async def test_a_right_word_with_a_sharp_s_is_no_typing_error(daemon):
+    await daemon.library.items.publish(PublishRequest(text="# Post\n\nDie Grüße sind nicht von mir und ihr."))
+    result = await ask(daemon, "Größe")
+    assert result.did_you_mean and not result.corrected

@@ -18,6 +18,7 @@ def right_words(words: Collection[str], lang: str) -> set[str]:
     """Pick the normal words that one of `LANGUAGES` has."""
     # The library would keep each list as tens of MiB of objects. Searching its file takes milliseconds.
     listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
+    listed = listed.replace("ß".encode(), b"ss")  # As normal words have it.
     return {word for word in words if _entry(word, lang).encode() in listed}
 
 

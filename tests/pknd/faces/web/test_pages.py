@@ -365,3 +365,15 @@ async def test_the_picture_of_a_private_text_does_not_go_to_the_readers_of_the_f
                 "private"
             }
             assert answer.status == status
+
+
+async def test_corrections_and_dropped_quotes_are_told_with_a_way_on(browser: Browser):
+    await browser.send("/write", title="Expenses", text="Travel is paid. Keep each receipt.", to="private")
+    for words, told in (
+        ("Reciept", "instead of “reciept”"),
+        ("Reciept", "as_typed=1"),
+        ("Gravel", 'href="/search?q=travel"'),
+        ('is "business travel" paid by receipt', "these results are without it"),
+        ('"business travel"', "search without the quotes"),
+    ):
+        assert told in (await browser.get(f"/search?q={words}"))[1].lower(), words
