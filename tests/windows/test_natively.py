@@ -23,8 +23,7 @@ from tests.support.documents import docx
 from tests.support.foreign_exports import enex, enex_note
 from tests.support.harness import Node, running, wait_for
 
-if sys.platform != "win32":
-    pytest.skip("make test-windows runs these", allow_module_level=True)
+pytest.importorskip("win32file", reason="make test-windows runs these")
 assert sys.platform == "win32"
 
 import win32file  # noqa: E402

@@ -101,6 +101,8 @@ class WindowsFiles(Files):
             flags = win32file.MOVEFILE_REPLACE_EXISTING | win32file.MOVEFILE_WRITE_THROUGH
             win32file.MoveFileExW(_any_length(source), _any_length(target), flags)
 
+        # Audit hooks see it as they see Python's own.
+        sys.audit("os.rename", source, target, -1, -1)
         _patiently(move)
 
     def delete(self, path: Path) -> None:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 assert sys.platform == "win32"
 
@@ -26,9 +27,9 @@ class Startup:
         self.file = Path(folder, f"{name}.lnk")
 
     def install(self, command: Sequence[str], errors: Path) -> None:
-        arguments = ["-P", "-m", "pkn_system.windows.supervisor", errors, *command]
+        arguments = ["-P", "-m", "pkn_system.windows.supervisor", str(errors), *command]
         self.file.parent.mkdir(parents=True, exist_ok=True)
-        link = pythoncom.CoCreateInstance(
+        link: Any = pythoncom.CoCreateInstance(
             shell.CLSID_ShellLink, None, pythoncom.CLSCTX_INPROC_SERVER, shell.IID_IShellLink
         )
         # pythonw opens no window.

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
@@ -406,4 +407,4 @@ def test_names_in_a_zip_are_read_as_they_were_meant(tmp_path: Path) -> None:
     path = tmp_path / "a.zip"
     made.write_zip(path, {"MXXXwe.md": "a", "sea\\Tern.md": "b", "Plan: May.md": "c"})
     path.write_bytes(path.read_bytes().replace(b"XXX", "o\u0308".encode()))
-    assert set(texts(path)) == {"Möwe.md", "sea/Tern.md", "Plan: May.md"}
+    assert set(texts(path)) == {"Möwe.md", "sea/Tern.md", system.allowed_name("Plan: May.md")}

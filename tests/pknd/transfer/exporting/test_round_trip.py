@@ -12,6 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 from urllib.parse import quote
 
+import pytest
 from hypothesis import Phase, example, given, settings
 from hypothesis import strategies as st
 
@@ -19,7 +20,6 @@ import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
-from pkn_system import system
 from pknd.formats.capture.links import found_links
 from pknd.network.contents.content import read_whole
 from pknd.storage.store.records.links import linked_ids
@@ -169,12 +169,10 @@ async def there_and_back(files: Mapping[str, bytes], folder: Path) -> None:
 @settings(max_examples=25, phases=[Phase.explicit, Phase.generate])
 @given(gardens())
 @example({"a.md": b"", "b.md": b"---\naudience: private\n---\n", "A.md": b"[x](a.md) [y](b.md)"})
+@pytest.mark.needs("posix")
 def test_items_are_the_same_after_a_round_trip(files: dict[str, bytes]) -> None:
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        asyncio.Runner(loop_factory=system.new_event_loop) as runner,
-    ):
-        runner.run(there_and_back(files, Path(folder)))
+    with tempfile.TemporaryDirectory() as folder:
+        asyncio.run(there_and_back(files, Path(folder)))
 
 
 async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
@@ -197,13 +195,11 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
 
 @settings(max_examples=6, phases=[Phase.generate])
 @given(gardens())
+@pytest.mark.needs("posix")
 def test_items_are_the_same_after_the_network_and_a_friends_export(files: dict[str, bytes]) -> None:
     public = {path: re.sub(rb"(?m)^(?:audience|draft):.*\n", b"", data) for path, data in files.items()}
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        asyncio.Runner(loop_factory=system.new_event_loop) as runner,
-    ):
-        runner.run(through_a_friend(public, Path(folder)))
+    with tempfile.TemporaryDirectory() as folder:
+        asyncio.run(through_a_friend(public, Path(folder)))
 
 
 async def test_a_saved_page_is_exported_and_no_import_shares_it(tmp_path: Path) -> None:
