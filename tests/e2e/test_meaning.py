@@ -161,6 +161,11 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(anna: Inside, tm
     assert rows(anna, "SELECT vectors FROM embedding").isdisjoint(vectors)
     assert await found(anna, DAYS_OFF) == ["Vacation"]
 
+    for thing in ("coffee", "keys", "stamps", "paper", "lunch"):
+        await published(anna, f"# {thing}\n\nGet {thing}.")
+    await until_embedded(anna, 6)
+    assert "Vacation" in await found(anna, DAYS_OFF, limit=3, each=True)
+
 
 @needs_model
 @pytest.mark.parametrize(

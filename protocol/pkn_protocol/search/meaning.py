@@ -8,6 +8,9 @@ from pkn_protocol.values import value_class
 QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
 """Share of meaning in the score. Keywords are often names, which a model does not know."""
 MOST_KEYWORDS = 3
+SURE_PLACE = 3
+"""The item nearest to a question is lifted to this place. The sum alone would put it behind all texts that
+share a word such as "get"."""
 LEAST_COSINE = 0.4
 """For an item without any word of the query."""
 

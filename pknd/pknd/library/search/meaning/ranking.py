@@ -10,7 +10,14 @@ import numpy as np
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.meaning import KEYWORD_WEIGHT, QUESTION_WEIGHT, Blend, is_question
+from pkn_protocol.search.meaning import (
+    KEYWORD_WEIGHT,
+    QUESTION_WEIGHT,
+    SURE_PLACE,
+    Blend,
+    is_question,
+    least_cosine,
+)
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
@@ -27,6 +34,7 @@ from pknd.storage.store.records.lookup import Filter, Held
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 """Function that makes hits of (document, score of its words), with phrases and trust applied."""
+_TIE_BREAK = 1.0001
 _MOST_OF_QUERY = 2 / 3
 """A passage with this share of a question's words is taken to answer it."""
 
@@ -52,6 +60,9 @@ class Question:
         self._is_long = text is None or is_question(text)
         self._may_be_foreign = model.multilingual and text is not None and self._is_long
         self._floor = max(model.floor, float(vector @ model.decoy))
+        # Single real words may lie near nonsense. A sentence that does is probably nonsense.
+        if self._is_long and self._floor > model.floor:
+            self._floor = least_cosine(self._floor)
         self._blend: Blend | None = None
         self._cosines: dict[int, float] = {}
         self._with_passages: set[int] = set()
@@ -94,6 +105,8 @@ class Question:
             max(1, found) / len(query.terms) if self._may_be_foreign else 1.0,
         )
         ranked = [replace(hit, rank=self._ranked(db, hit.held, hit.rank)) for hit in hits]
+        if self._is_long and max(cosines) >= self._floor:
+            self._lift_nearest(ranked)
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
     def text_score(self, db: sqlite3.Connection, held: Held, words: float) -> float:
@@ -135,6 +148,17 @@ class Question:
         rows = rows[rows["vector"] == 1 + np.argmax(vectors[1:] @ self._vector)]
         best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
         return list(map(int, rows["start"][: best + 1]))
+
+    def _lift_nearest(self, hits: list[LocalHit]) -> None:
+        """Raise the nearest hit's text score to `SURE_PLACE`. The factors for trust stay."""
+        hits.sort(key=lambda hit: -hit.rank.score)
+        place = max(range(len(hits)), key=lambda at: self._cosines.get(hits[at].held.rowid, -1.0))
+        if place >= SURE_PLACE:
+            hit, (above, below) = hits[place], hits[SURE_PLACE - 2 : SURE_PLACE]
+            text = max(hit.rank.text, (above.rank.text + below.rank.text) / 2 * _TIE_BREAK)
+            words, _ = self.parts[hit.held.record.id]
+            self.parts[hit.held.record.id] = words, text - words
+            hits[place] = replace(hit, rank=hit.rank.with_text(text))
 
     def _ranked(self, db: sqlite3.Connection, held: Held, rank: Rank) -> Rank:
         return rank.with_text(self.text_score(db, held, rank.text))
