@@ -16,7 +16,6 @@ from pkn_protocol.search.meaning import (
     SURE_PLACE,
     Blend,
     is_question,
-    least_cosine,
 )
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
@@ -34,6 +33,7 @@ from pknd.storage.store.records.lookup import Filter, Held
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 """Function that makes hits of (document, score of its words), with phrases and trust applied."""
+_NEARLY_ALL = 0.9
 _TIE_BREAK = 1.0001
 _MOST_OF_QUERY = 2 / 3
 """A passage with this share of a question's words is taken to answer it."""
@@ -60,9 +60,6 @@ class Question:
         self._is_long = text is None or is_question(text)
         self._may_be_foreign = model.multilingual and text is not None and self._is_long
         self._floor = max(model.floor, float(vector @ model.decoy))
-        # Single real words may lie near nonsense. A sentence that does is probably nonsense.
-        if self._is_long and self._floor > model.floor:
-            self._floor = least_cosine(self._floor)
         self._blend: Blend | None = None
         self._cosines: dict[int, float] = {}
         self._with_passages: set[int] = set()
@@ -95,8 +92,10 @@ class Question:
         if not cosines:
             return hits
         found = sum(map(bool, statistics.frequencies))
+        # Meaning orders two hits only if both have vectors. While many lack them, it would only add noise.
+        covered = (1 + len(known & self._cosines.keys())) / (1 + len(known))
         self._blend = Blend(
-            QUESTION_WEIGHT if self._is_long else KEYWORD_WEIGHT,
+            (QUESTION_WEIGHT if self._is_long else KEYWORD_WEIGHT) * covered**2,
             # Not the greatest text score, which a stranger's list of words could set.
             max(hits, key=lambda hit: hit.rank.score).rank.text or 1.0,
             # In a home about one subject, an item below the mean may still answer.
@@ -105,7 +104,7 @@ class Question:
             max(1, found) / len(query.terms) if self._may_be_foreign else 1.0,
         )
         ranked = [replace(hit, rank=self._ranked(db, hit.held, hit.rank)) for hit in hits]
-        if self._is_long and max(cosines) >= self._floor:
+        if self._is_long and covered >= _NEARLY_ALL and max(cosines) >= self._floor:
             self._lift_nearest(ranked)
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
