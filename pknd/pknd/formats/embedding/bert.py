@@ -69,7 +69,7 @@ class _Linear:
         self._bias = tensors.whole(f"{name}.bias") * np.float32(scale)
 
     def __call__(self, x: Floats) -> Floats:
-        y: Floats = self._weight @ x
+        y: Floats = np.matmul(self._weight, x)
         y += self._bias
         return y
 
