@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from playwright.sync_api import Error, expect
 
@@ -13,7 +15,7 @@ from tests.support.photos import photo
 pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.needs("chromium")]
 
 SITE = "https://10.77.0.1:7869"
-MOBILE = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
+MOBILE: dict[str, Any] = {"viewport": {"width": 390, "height": 844}, "is_mobile": True, "has_touch": True}
 
 
 @pytest.mark.long
@@ -56,7 +58,7 @@ def test_a_phone_pairs_works_and_is_removed(tmp_path):
             assert "pair Phone again" in " ".join(anna.run("web", "--paired").stderr.split())
             anna.host.give_address("10.77.0.1")
             anna.pkn("web", "--phone")
-            cookies = phone.context.cookies()
+            cookies: Any = phone.context.cookies()
             assert anna.run("web", "--unpair", "1").returncode == 0
             shows_nothing(phone, SITE)
 

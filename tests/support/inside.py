@@ -8,7 +8,6 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from pknd.daemon import Daemon
 from pknd.storage.config.file import ConfigFile
@@ -17,8 +16,6 @@ from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES
 from pknd.storage.store.store import Store
-
-T = TypeVar("T")
 
 DEADLINE_SECONDS = 40.0
 
@@ -73,7 +70,7 @@ async def until(what: str, happened: Callable[[], bool]) -> None:
         await asyncio.sleep(0.005)
 
 
-async def until_so(what: str, asked: Callable[[], Awaitable[T]], expected: T) -> None:
+async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: object) -> None:
     """Ask until the answer is the expected one, or fail at the deadline and say what it was."""
     deadline = time.monotonic() + DEADLINE_SECONDS
     while (answer := await asked()) != expected:

@@ -77,7 +77,8 @@ class WebPage:
             self._services(), gate, self.phones, now=self._env.now, commits=lambda: self._env.store.commits
         )
         await asyncio.to_thread(face.prepare)
-        known = int.from_bytes(await self._env.store.read(lambda db: get_setting(db, _PORT)) or b"", "big")
+        stored = await self._env.store.read(lambda db: get_setting(db, _PORT))
+        known = int.from_bytes(stored or b"", "big")
         runner, face.port = await listen(application(face, self._acts), HOST, (known or PAGE_PORT, 0))
         self._runner, self._face = runner, face
         if not known:

@@ -183,7 +183,8 @@ class Accepting:
         if len(bases) + len(earlier) == len(one.base) and (
             read := await fetch_joined(store, self._items.contents, bases, timeout_s)
         ):
-            then = await asyncio.to_thread(with_edits, read, earlier) or now
+            edited = await asyncio.to_thread(with_edits, read, earlier)
+            then = edited or now
         wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
         if wanted is None:
             raise DomainError(

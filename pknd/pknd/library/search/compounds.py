@@ -87,7 +87,7 @@ def parted(
         for at in range(_LEAST_PART, len(word) - _LEAST_PART + 1)
     ]
     held = index.held(stem for _, first, second in cuts for stem in first | second)
-    found = [one for word in dict.fromkeys(words) if (one := _with_particle(db, index, word, text_of))]
+    found = [verb for word in dict.fromkeys(words) if (verb := _with_particle(db, index, word, text_of))]
     for word, first, second in cuts:
         for one, other in product(first & held, second & held):
             both = np.intersect1d(index.documents([one])[0], index.documents([other])[0], assume_unique=True)

@@ -101,7 +101,8 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
         assert (await phone.send(f"/items/{own}/edit", text="lift ![](passport.png)"))[0] == 200
         assert (await phone.send(f"/items/{own}/comments", text="Indeed"))[0] == 200
 
-        waiting, seen = ["/", "/search?q=lift", "/search?q=zzz", "/who?q=lift", "/circle?name=none"], set()
+        waiting = ["/", "/search?q=lift", "/search?q=zzz", "/who?q=lift", "/circle?name=none"]
+        seen: set[str] = set()
         while waiting and len(seen) < 80:
             if (address := waiting.pop(0)) in seen or "/content" in address:
                 continue

@@ -218,5 +218,5 @@ async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_pa
     for audience in ("trusted", "public"):
         new = await move(ann, "Plan", audience)
         held = await anna.env.store.read(partial(get, cid=parse_cid(new.id)))
-        assert held is not None and short_id(parse_cid(diary.id)) not in held.record.block
+        assert held is not None and bytes(short_id(parse_cid(diary.id))) not in held.record.block
         assert (await seen(ann, new.id)).targets == {"[[Diary]]": diary.item}
