@@ -101,6 +101,9 @@ class Privacy(ABC):
     def make_private(self, folder: Path) -> None:
         """Keep other users out of a folder and all within."""
 
+    def close_to_confined(self, folder: Path) -> None:
+        """Keep the user's confined processes out of a folder, where they can still open files."""
+
     @abstractmethod
     def privacy_command(self, file: Path) -> str:
         """Return what the user types to make a file of the home private."""
@@ -238,9 +241,9 @@ class Desktop(ABC):
     usual_data_folder: str | None = None
     """Where platformdirs puts a home unless it is told otherwise."""
 
-    def login_item(self, name: str) -> Manager | None:
-        """Return what starts a program at login on a system without a `service_manager`."""
-        return None
+    def login_item(self, name: str) -> Manager:
+        """Return what starts a program at login. Only a system without a `service_manager` has it."""
+        raise NotImplementedError
 
     def is_terminal(self, stream: TextIO) -> bool:
         return stream.isatty()

@@ -19,6 +19,7 @@ import pytest
 import pkn_client
 from pkn_system import system
 from pknd.formats.capture.regular_files import open_regular
+from pknd.storage.home import open_home
 from tests.support.documents import docx
 from tests.support.foreign_exports import enex, enex_note
 from tests.support.harness import Node, running, wait_for
@@ -80,6 +81,23 @@ def test_a_key_that_everybody_can_read_is_refused(tmp_path: Path) -> None:
     for_all = win32security.ConvertStringSecurityDescriptorToSecurityDescriptor("D:(A;;FA;;;WD)", 1)
     win32security.SetFileSecurity(str(key), win32security.DACL_SECURITY_INFORMATION, for_all)
     assert "can be read by others" in node.run("up", "--no-mdns", "--listen", node.listen).stderr
+
+
+def test_a_copied_home_is_closed_to_confined_readers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Wine keeps no labels, so the request is all that can be seen there.
+    requests, real = [], win32security.SetNamedSecurityInfo
+    rights = win32security.ConvertStringSecurityDescriptorToSecurityDescriptor(
+        f"D:P(A;OICI;FA;;;{system.user_id()})", 1
+    )
+    win32security.SetFileSecurity(str(tmp_path), win32security.DACL_SECURITY_INFORMATION, rights)
+    (tmp_path / "pkn.db").touch()
+    assert system.is_private(tmp_path)
+    monkeypatch.setattr(
+        win32security, "SetNamedSecurityInfo", lambda *given: requests.append(given[-1]) or real(*given)
+    )
+    open_home(tmp_path)
+    _, denied, below = requests[-1].GetAce(0)
+    assert (denied, win32security.ConvertSidToStringSid(below)) == (0x3, "S-1-16-8192")
 
 
 def test_pipes_carry_utf_8_and_only_paths_are_expanded(anna: Node, tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ def service() -> None:
 @command("show", prints="whether the service is installed, and its file.", examples=["pkn service show"])
 def show(app: App) -> None:
     """Show whether the service is installed."""
-    _show(app, _manager(app))
+    _show(app, manager_of(app.home))
 
 
 @command("install", prints="the service's file.", examples=["pkn service install"])
@@ -34,7 +34,7 @@ def install(app: App) -> None:
     on Windows. It needs no administrator. A daemon that is already running continues as it is. The service
     takes over at its next start.
     """
-    manager = _manager(app)
+    manager = manager_of(app.home)
     if not app.home.is_dir():
         raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {app.typed('up')}")
     manager.install(daemon_command(app.home), errors_file(app.home))
@@ -55,21 +55,10 @@ def remove(app: App) -> None:
 
     A running daemon continues until pkn down.
     """
-    manager = _manager(app)
+    manager = manager_of(app.home)
     if manager.file.exists():
         manager.remove()
     _show(app, manager)
-
-
-def _manager(app: App) -> Manager:
-    manager = manager_of(app.home)
-    if manager is None:
-        raise Failure(
-            "no-service-manager",
-            "pkn knows only systemd and launchd",
-            "let your own start-up script run: pkn up",
-        )
-    return manager
 
 
 def _show(app: App, manager: Manager) -> None:

@@ -12,8 +12,8 @@ from pkn_system.interface import Manager as Manager
 _ERRORS = "service-errors"
 
 
-def manager_of(home: Path) -> Manager | None:
-    """Return the manager for a home's service; None on a system without one that this program knows."""
+def manager_of(home: Path) -> Manager:
+    """Return the manager for a home's service."""
     name = service_name(home)
     if system.service_manager == "launchd":
         from pkn_cli.service.launchd import Launchd
@@ -29,7 +29,7 @@ def manager_of(home: Path) -> Manager | None:
 def installed(home: Path) -> Manager | None:
     """Return the manager of a home's service if it is installed."""
     manager = manager_of(home)
-    return manager if manager is not None and manager.file.exists() else None
+    return manager if manager.file.exists() else None
 
 
 def service_name(home: Path) -> str:

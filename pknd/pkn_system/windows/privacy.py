@@ -20,6 +20,7 @@ _ADMINISTRATORS = "S-1-5-32-544"
 _HARMLESS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
 """With the system itself, and two placeholders for the owner."""
 _LABEL_INFORMATION = 0x10
+_NO_READ_UP = 0x2
 _CLOSED_TO_CONFINED = "S:(ML;OICI;NWNR;;;ME)"
 """A process below medium integrity may neither write nor read."""
 
@@ -60,6 +61,12 @@ class WindowsPrivacy(Privacy):
                     *lists,
                 )
 
+    def close_to_confined(self, folder: Path) -> None:
+        label = _security_of(folder).GetSecurityDescriptorSacl()
+        # Only if needed, because setting it visits every file below.
+        if label is None or not any(label.GetAce(at)[1] & _NO_READ_UP for at in range(label.GetAceCount())):
+            self.make_private(folder)
+
     def privacy_command(self, file: Path) -> str:
         return f'icacls "{file}" /reset'
 
@@ -85,6 +92,7 @@ def _parsed(sddl: str) -> Any:
 
 def _security_of(path: Path) -> Any:
     parts = win32security.OWNER_SECURITY_INFORMATION | win32security.DACL_SECURITY_INFORMATION
+    parts |= _LABEL_INFORMATION
     with os_errors(path):
         return win32security.GetNamedSecurityInfo(str(path), win32security.SE_FILE_OBJECT, parts)
 

@@ -85,4 +85,6 @@ def open_home(folder: Path) -> Home:
                 "name a new folder with --home",
             )
         system.make_private(folder)
+    # At each start, since a copy of a home may be private and still lack this.
+    system.close_to_confined(folder)
     return Home(folder)
