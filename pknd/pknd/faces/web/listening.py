@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 from collections.abc import Sequence
 from ssl import SSLContext
 
@@ -12,6 +11,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 from pknd.faces.control.replies import CLOSE_SECONDS
+from pknd.network.channel.ports import PORT_TAKEN
 
 
 async def listen(
@@ -38,7 +38,7 @@ async def _started(site: web.TCPSite) -> bool:
     try:
         await site.start()
     except OSError as error:
-        if error.errno != errno.EADDRINUSE:
+        if error.errno not in PORT_TAKEN:
             raise DomainError(ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}") from error
         with contextlib.suppress(RuntimeError):
             await site.stop()

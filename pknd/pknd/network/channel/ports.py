@@ -11,6 +11,8 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, Listen
 
+PORT_TAKEN = frozenset({errno.EADDRINUSE, errno.EACCES})
+"""Windows denies the ports that Hyper-V has reserved."""
 _PORTS_TRIED = 32
 """From the default port on, when it is taken: several people's daemons on one machine."""
 _BACKLOG = 128
@@ -48,8 +50,7 @@ def listening_sockets(listen: Listen) -> list[socket.socket]:
             return _at_port(listen.host, port)
         except OSError as error:
             problem = (error.strerror or str(error)).lower()
-            # Windows denies the ports that Hyper-V has reserved.
-            if error.errno not in (errno.EADDRINUSE, errno.EACCES):
+            if error.errno not in PORT_TAKEN:
                 break
     raise PortInUse(listen, problem)
 

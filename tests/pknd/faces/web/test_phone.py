@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import re
 import socket
 import ssl
@@ -18,8 +19,10 @@ from yarl import URL
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
+from pknd.faces.web.phone.access import PHONE_PORT
 from pknd.faces.web.phone.allowed import ALLOWED
 from pknd.faces.web.phone.certificate import keep_certificate
 from pknd.faces.web.server import all_routes
@@ -172,6 +175,19 @@ async def test_pairing_and_certificate_outlast_restarts_and_a_taken_port(tmp_pat
         await until_so("the page", is_served, True)
         answer = await session.get(phone.address, ssl=accepted)
         assert "Hello, Anna" in await answer.text()
+
+
+async def test_the_pages_avoid_a_port_that_windows_has_reserved(anna, monkeypatch):
+    def bind_unless_reserved(listener, address):
+        if address[1] in (PAGE_PORT, PHONE_PORT):
+            raise OSError(errno.EACCES, "Permission denied")
+        bind(listener, address)
+
+    bind = socket.socket.bind
+    monkeypatch.setattr("pknd.faces.web.phone.access.PHONE_PORT", PHONE_PORT)
+    monkeypatch.setattr(socket.socket, "bind", bind_unless_reserved)
+    async with browser_of(anna.daemon) as computer, phone_of(anna) as phone:
+        assert [(await one.get("/"))[0] for one in (computer, phone)] == [200, 200]
 
 
 async def test_a_proxy_gets_the_same_pairing_and_limits(anna, browser):
