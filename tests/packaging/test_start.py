@@ -22,9 +22,9 @@ QUIET = "--listen 127.0.0.1:0 --no-mdns"
 def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path):
     assert LINE in (REPOSITORY / "README.md").read_text("utf-8").splitlines()[:20]
     home, tools, download = tmp_path / "a user", tmp_path / "tools", tmp_path / "pkn (1)"
-    shutil.copytree(
-        REPOSITORY, download, ignore=shutil.ignore_patterns(".*", "__pycache__", "tests", "bench")
-    )
+    # Wine's drive Z in build/ is a link to the whole disk.
+    left_out = shutil.ignore_patterns(".*", "__pycache__", "tests", "bench", "build", "collections")
+    shutil.copytree(REPOSITORY, download, ignore=left_out)
     home.mkdir()
     tools.mkdir()
     (tools / "uv").symlink_to(Path(sys.executable).with_name("uv"))
