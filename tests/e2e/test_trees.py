@@ -21,3 +21,4 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
             "   │  └─ Tax",
             "   └─ Leave",
         ]
+        assert "cannot be used together" in anna.run("list", "--tree", "--unconfirmed").stderr

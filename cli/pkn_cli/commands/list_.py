@@ -96,8 +96,9 @@ def list_items(
 
 def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
     context = click.get_current_context()
-    if wanted.unanswered:
-        raise click.UsageError("--tree and --unanswered cannot be used together", context)
+    if wanted.unanswered or wanted.unconfirmed:
+        flag = "--unanswered" if wanted.unanswered else "--unconfirmed"
+        raise click.UsageError(f"--tree and {flag} cannot be used together", context)
     is_whole = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
     author = wanted.author or ("me" if wanted.mine else None)
     return TreeRequest(
