@@ -20,7 +20,7 @@ from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
-from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts
+from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts, merge_values
 from pkn_protocol.text.patches import patched
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -65,7 +65,7 @@ class Accepting:
         """Publish a suggestion as the next version; while it conflicts with later edits nothing is written.
 
         A text that was merged by hand comes with the versions that it was made from, in `others`.
-        `waits`: refuse it while it shows an item that has not arrived.
+        `waits`: nobody decides, so refuse it while an item that it shows is missing, or its title conflicts.
         """
         store = self._env.store
         async with self._deciding:
@@ -87,7 +87,10 @@ class Accepting:
                 *(cid_text(cid) + (FIRST_VERSION if cid == item else "") for cid in now.ids),
             )
             if (text := request.text) is None:
-                found = await self._applied(one, now, timeout_s)
+                then = await self._base(one, now, timeout_s)
+                if waits and merge_values(then.title, [now.title, one.patch.title or then.title])[1]:
+                    raise DomainError(ErrorCode.CONFLICT, "the text has got another title meanwhile")
+                found = await _applied(one, then, now)
                 if found.conflicts:
                     return Merged(cid_text(item), merged, found.conflicts, found.text)
                 text = found.text
@@ -173,26 +176,18 @@ class Accepting:
             raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
         return found[0], head
 
-    async def _applied(self, one: Suggested, now: Joined, timeout_s: float) -> MergedText:
-        """Merge a suggestion with the edits since its base. Without that base, its context has to fit."""
+    async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
+        """Read the text that a suggestion was made from. The current one stands in for a missing one."""
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
         bases = [held for held in found if held.record.id in one.base]
         sent = await store.read(partial(edits_by, item=one.record.item_id, author=one.record.author))
-        earlier, then = [sent[cid] for cid in one.base if cid in sent], now
+        earlier = [sent[cid] for cid in one.base if cid in sent]
         if len(bases) + len(earlier) == len(one.base) and (
             read := await fetch_joined(store, self._items.contents, bases, timeout_s)
         ):
-            edited = await asyncio.to_thread(with_edits, read, earlier)
-            then = edited or now
-        wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
-        if wanted is None:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                "the suggestion changes lines that the text no longer has",
-                "edit the text yourself, and decline the suggestion",
-            )
-        return await compared(partial(merge_texts, then.text, now.text, wanted, ("now", "suggested")))
+            return await asyncio.to_thread(with_edits, read, earlier) or now
+        return now
 
     async def _publish(
         self, one: Suggested, now: Joined, text: str, title: str | None, *, waits: bool
@@ -216,3 +211,15 @@ class Accepting:
             audience=head.record.audience or PUBLIC,
             item=head.record.item_id,
         )
+
+
+async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
+    """Merge a suggestion with the edits since `then`."""
+    wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
+    if wanted is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "the suggestion changes lines that the text no longer has",
+            "edit the text yourself, and decline the suggestion",
+        )
+    return await compared(partial(merge_texts, then.text, now.text, wanted, ("now", "suggested")))

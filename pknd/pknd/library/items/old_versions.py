@@ -15,7 +15,7 @@ from pkn_protocol.records.cbor import CidLink
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import in_drops
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Item, Unknown
+from pkn_protocol.records.model import Comment, Item, Unknown
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.comments import HTML, MARKDOWN, comment_spans
@@ -32,6 +32,7 @@ from pknd.network.contents.content import read_text
 from pknd.social.trust.circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, notices_before, versions
+from pknd.storage.store.records.remarks import remarks_on
 
 _MOST_NAMED = 20
 _READ_AT_ONCE = 500
@@ -60,7 +61,8 @@ class OldVersions:
             old = await self._drop_before(notice)
             await store.erase_traces()
             is_shared = bool(old) and notice.record.audience != PRIVATE
-            return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES,) if is_shared else ())
+            quoted = await store.read(partial(self._quoted, items=[notice]))
+            return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES, *quoted) if is_shared else ())
         head, old, others = await store.read(partial(self._plan, ref=ref))
         item = cid_text(head.record.item_id)
         is_own = head.record.author == me
@@ -69,13 +71,26 @@ class OldVersions:
             await self._items.edit(item, EditRequest(base=cid_text(head.record.id)))
             head, old, others = await store.read(partial(self._plan, ref=item))
         await self._write_drops(head, old)
-        for notice in await store.read(lambda db: notices_before(db, head.record.item_id)):
+        notices = await store.read(lambda db: notices_before(db, head.record.item_id))
+        for notice in notices:
             old += await self._drop_before(notice)
         await store.erase_traces()
         notes = [_COPIES] if old and head.record.audience != PRIVATE else []
         if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
+        notes += await store.read(partial(self._quoted, items=[head, *notices]))
         return Dropped(item, len(old), tuple(notes))
+
+    def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
+        """Tell of suggestions and friends' edits: their diffs have lines of old versions."""
+        names = {
+            self._publisher.people.name(one.record.author)[0]
+            for held in items
+            for one in remarks_on(db, held.record.item_id, now=self._env.now()).comments
+            if isinstance(one.record.body, Comment) and one.record.body.patch is not None
+        }
+        who = ", ".join(sorted(names))
+        return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
     async def _drop_before(self, notice: Held) -> list[Cid]:
         """Drop the user's versions of an item that has moved."""

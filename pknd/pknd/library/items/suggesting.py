@@ -8,6 +8,7 @@ from os.path import commonprefix
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import MENTIONS, TITLE_BYTES
 from pkn_protocol.records.model import Comment, Item
@@ -158,7 +159,11 @@ def _comment(
         raise too_large from None
     if patch == Patch(""):
         raise DomainError(ErrorCode.CONFLICT, "you changed nothing, so nothing was sent")
-    if (packed := pack_patch(replace(patch, is_edit=not request.suggest))) is None:
+    try:
+        packed = pack_patch(replace(patch, is_edit=not request.suggest))
+    except BadEncoding as error:
+        raise DomainError(ErrorCode.NOT_CAPTURED, f"this cannot be sent: {error}", "change it") from error
+    if packed is None:
         raise too_large
     message, view = without_comments(request.message).strip(), publisher.people
     words = f"{message}\n\n{HEADING}\n\n{_in_words(patch)}".strip()

@@ -245,3 +245,33 @@ async def test_a_restored_author_takes_in_no_edit_twice(tmp_path: Path) -> None:
             await meet(ann, ben)
             await has_states(ben.daemon, page.id, "accepted", "accepted")
             await reads(ben.daemon, page.id, WEEKLY)
+
+
+async def test_a_friends_title_waits_if_the_author_has_chosen_another(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE))
+        await reaches(ben, page)
+        await ann.library.items.edit(page.id, EditRequest(title="Ann's rye"))
+        sent = await ben.library.items.edit(page.id, EditRequest(title="Ben's rye", shown=(page.id,)))
+        await ben.library.items.edit(page.id, EditRequest(text=HOT, shown=(page.id,)))
+        await has_states(ann, page.id, "open", "accepted")
+        assert (await seen(ann, page.id)).title == "Ann's rye"
+        await accept(ann, sent)
+        assert (await seen(ann, page.id)).title == "Ben's rye"
+
+
+async def test_dropping_old_versions_names_who_still_quotes_them(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        note = await ann.library.items.publish(PublishRequest(text=TEXT))
+        await reaches(ben, note)
+        sent = await ben.library.items.edit(note.id, EditRequest(text=HOT, suggest=True))
+        await has_states(ann, note.id, "open")
+        await accept(ann, sent)
+        assert "changes sent by Ben" in (await ann.library.pages.drop_old(note.id)).warnings[-1]
+
+
+async def test_a_change_with_a_nul_character_is_refused_in_words(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        await reaches(ben, note := await ann.library.items.publish(PublishRequest(text=TEXT)))
+        sending = ben.library.items.edit(note.id, EditRequest(text=TEXT + "\0", suggest=True))
+        assert "NUL" in await refused(sending, ErrorCode.NOT_CAPTURED)
