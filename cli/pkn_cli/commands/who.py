@@ -48,6 +48,8 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
         app.note(corrected(word))
     if not found.people:
         app.note(f"no item on this machine is about {found.query!r}")
+    if found.meaning_problem:
+        app.note(harmless(found.meaning_problem))
 
 
 def _print(app: App, one: Expert, before: str) -> None:

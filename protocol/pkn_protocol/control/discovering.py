@@ -45,11 +45,13 @@ class Expert:
 
 @dataclass(frozen=True, slots=True)
 class Experts:
-    """Best first; from this machine's disk alone, nobody is asked. `corrected` is as in a query."""
+    """Best first; from this machine's disk alone, nobody is asked. `corrected` and `meaning_problem` are as
+    in a query."""
 
     query: str
     people: tuple[Expert, ...]
     corrected: tuple[Suggestion, ...] = ()
+    meaning_problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -65,7 +65,7 @@ class Discovering:
         Raises:
             DomainError: the query cannot be read.
         """
-        question, _ = await self._meaning.question(request.query)
+        question, problem = await self._meaning.question(request.query)
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Experts:
@@ -78,6 +78,7 @@ class Discovering:
                     for one in ranked[: request.limit]
                 ),
                 understood.corrected if ranked else (),
+                problem,
             )
 
         return await self._env.store.read(work)
