@@ -137,7 +137,9 @@ async def test_a_friends_notes_are_found_in_other_words(
 
 
 @needs_model
-async def test_words_go_on_when_the_model_is_damaged_or_changed(anna: Inside, tmp_path: Path) -> None:
+async def test_words_go_on_when_the_model_is_damaged_or_changed(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
     folder = shutil.copytree(english_model(), tmp_path / "model")
     await published(anna, VACATION)
     await anna.config.set("meaning", str(folder))
@@ -148,6 +150,7 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(anna: Inside, tm
     result = await ask(anna, "paid leave")
     assert result.hits and result.meaning_problem == "searched by words only: the model's files have changed"
     await until_alert(anna, "have changed")
+    assert "by words only" in (await browser.get("/who?q=leave"))[1]
     await anna.config.set("meaning", str(folder))
     await until_alert(anna, "is damaged")
     await anna.config.set("meaning", str(tmp_path))
@@ -165,6 +168,26 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(anna: Inside, tm
         await published(anna, f"# {thing}\n\nGet {thing}.")
     await until_embedded(anna, 6)
     assert "Vacation" in await found(anna, DAYS_OFF, limit=3, each=True)
+
+
+@needs_model
+async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: pytest.MonkeyPatch) -> None:
+    await published(anna, VACATION)
+    await anna.config.set("meaning", "english")
+    await until_embedded(anna, 1)
+    monkeypatch.setattr("pknd.library.search.meaning.session._QUESTION_SECONDS", 0.02)
+    [worker] = workers()
+    worker.suspend()
+    try:
+        async with asyncio.timeout(30):
+            # More often than asyncio has threads.
+            for _ in range(33):
+                result = await ask(anna, "paid leave")
+                assert result.hits and "did not answer in time" in result.meaning_problem
+            await published(anna, BREAD)
+    finally:
+        worker.resume()
+    await until_embedded(anna, 2)
 
 
 @needs_model

@@ -6,6 +6,7 @@ import asyncio
 import hashlib
 import sqlite3
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import numpy as np
@@ -32,9 +33,9 @@ class Model:
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self._embedder = Embedder(folder, fingerprint)
         self._fingerprint = fingerprint
-        # The lock is fair, so a question waits for one request of the indexer at most.
-        self._turn = asyncio.Lock()
-        self.worker = self._embedder.worker
+        # Requests take turns, so a question waits for one request of the indexer at most. In the shared
+        # threads, requests to a stalled process would hold up the whole daemon.
+        self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self.index: VectorIndex
         self._calibration: Calibration
 
@@ -50,8 +51,7 @@ class Model:
         )
 
     async def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
-        async with self._turn:
-            return await asyncio.to_thread(self._embedder.embed, texts)
+        return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def question(self, text: str) -> Question:
         [found] = await self.embed([["", text]])
@@ -63,6 +63,11 @@ class Model:
         if vectors is None:
             return None
         return Question(None, unit(vectors.mean(axis=0)), self.index, self._calibration)
+
+    async def close(self) -> None:
+        """End the process. Waiting requests fail."""
+        self._thread.shutdown(wait=False)
+        await asyncio.to_thread(self._embedder.worker.close)
 
 
 def _nonsense(number: int) -> str:

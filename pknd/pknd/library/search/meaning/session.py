@@ -109,7 +109,7 @@ class Session:
             await self._embed(model)
         finally:
             self.model = None
-            await asyncio.to_thread(model.worker.close)
+            await model.close()
 
     async def _embed(self, model: Model) -> None:
         while self._failure is None:
