@@ -97,6 +97,8 @@ async def test_quotes_in_a_pasted_question_do_not_leave_it_empty(daemon):
     assert result.query == question and "without" in result.hint
     assert await titles(daemon, question, as_typed=True) == []
     assert await titles(daemon, f'{question} -"fiber folder"') == []
+    assert await titles(daemon, 'What is "business travel"?') == ["Expenses"]
+    assert await titles(daemon, '"business travel" -sheet -notch kind:note') == []
     bare = await ask(daemon, '"business travel"')
     assert (bare.hits, bare.unquoted) == ((), "business travel")
 

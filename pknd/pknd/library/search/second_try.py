@@ -9,13 +9,14 @@ from typing import TypeAlias
 
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import parse_query, without_phrases
+from pkn_protocol.search.query import parse_query, wanted_text, without_phrases
+from pkn_protocol.text.asked import plain_words
 from pknd.base.services import QueryUpdate
 
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
 _Ask: TypeAlias = Callable[[QueryRequest], Updates]
 _LEAST_OTHER_WORDS = 2
-"""With fewer words beside it, a phrase is the very thing that is sought."""
+"""With fewer words beside it, a phrase is the very thing that is sought. Stop words count."""
 
 
 async def final_result(updates: Updates) -> QueryResult:
@@ -50,10 +51,11 @@ async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> 
 
 async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
     """Show what a pasted question finds without its quotes. For a bare phrase that is only offered."""
-    query = parse_query(split_filters(request.query)[0], ())
-    if not query.phrases:
+    words = split_filters(request.query)[0]
+    if not (phrases := parse_query(words, ()).phrases):
         return first
-    is_question, unquoted = len(query.unquoted) >= _LEAST_OTHER_WORDS, without_phrases(request.query)
+    other_words = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
+    is_question, unquoted = other_words >= _LEAST_OTHER_WORDS, without_phrases(request.query)
     scope = request.scope if is_question else Scope.LOCAL
     second = await final_result(ask(replace(request, query=unquoted, scope=scope)))
     if not second.hits:
