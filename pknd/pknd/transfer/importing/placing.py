@@ -108,6 +108,7 @@ class Placer:
         for (folder, audience), group in groups.items():
             refusals = self._refusals(folder if export is None else export.file)
             is_declined = names is False or bool(refusals - self._given if names else refusals)
+            is_declined = is_declined or (root is not None and self._is_untold(root, folder, audience))
             if is_declined:
                 self._placing.nameless.update(group)
             if into is None:
@@ -120,6 +121,15 @@ class Placer:
                 self._place(group, into, (), audience)
             elif into != TOP:
                 self._place({at: one for at, one in group.items() if one.before is None}, into, (), audience)
+
+    def _is_untold(self, root: Path, folder: Path, audience: str) -> bool:
+        """Tell whether a follower would share a new name from a private folder. Nobody reads its plan."""
+        top = self._known(root)
+        if not self._survey.keeps or audience == PRIVATE or top is None or top.audience != PRIVATE:
+            return False
+        path = typed_path("/".join((top.into, *folder.relative_to(root).parts)))
+        shared = TreeReader(self._db, Filter(audience=audience, now=self._now), self._people.me)
+        return folder != root and not shared.counts(path)
 
     def _refusals(self, path: Path) -> set[Path]:
         """Find the folders at or above a path whose names the user has declined to share."""

@@ -161,6 +161,18 @@ async def test_a_followed_folder_is_renamed_on_the_disk(anna, tmp_path):
     )
 
 
+async def test_a_follower_shares_no_new_name_of_a_private_folder(anna, tmp_path):
+    public = "---\naudience: public\n---\n# "
+    book = write(tmp_path / "book", {"blog/one.md": public + "One", "therapy/diary.md": "# Diary"})
+    (book / ".obsidian").mkdir()
+    await anna.daemon.social.settings.set("default_audience", "private")
+    await done(anna.daemon.transfer.folders.follow(FollowRequest(str(book), rest_s=0)))
+    write(book, {"blog/two.md": public + "Two", "therapy/poem.md": public + "Poem"})
+    expected = {"One": "/blog", "Two": "/blog", "Poem": "/"}
+    await until_so("the files", lambda: folders(anna.daemon, "public"), expected)
+    assert (await seen(anna.daemon, "Poem")).tags == ()
+
+
 async def test_members_share_one_tree(tmp_path):
     book = write(tmp_path / "book", FILES)
     async with friends(tmp_path) as (ann, ben):
