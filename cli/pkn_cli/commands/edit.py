@@ -79,7 +79,7 @@ def edit(
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
 
-    A file that the text newly shows, as ![](plan.png), is attached for the same readers. Its path begins
+    A file that the text newly shows, as `![](plan.png)`, is attached for the same readers. Its path begins
     beside FILE, or else in the current folder.
 
     You can edit your own items and other people's pages; for any other text use --suggest. Your edit of a
