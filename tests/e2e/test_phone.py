@@ -94,7 +94,7 @@ def work(phone):
     phone.get_by_role("button", name="Comment", exact=True).tap()
     phone.locator("p", has_text="And ridge lift.").wait_for()
     phone.get_by_role("link", name="Write", exact=True).tap()
-    phone.wait_for_url("**/write")
+    phone.wait_for_url("**/write*")
     phone.locator("#title").fill("Hangar")
     phone.locator("#files").set_input_files(
         {"name": "image.jpg", "mimeType": "image/jpeg", "buffer": photo("JPEG")}
