@@ -15,7 +15,7 @@ from tests.support.harness import Node, running
 from tests.support.site import certificate
 
 ON_DEMAND = {
-    *("puremagic", "tomlkit", "tokenizers", "huggingface_hub", "pknd.formats.embedding"),
+    *("puremagic", "tomlkit", "tokenizers", "huggingface_hub", "pknd.formats.embedding", "sqlite_utils"),
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),
     *(
         "PIL",

@@ -26,6 +26,8 @@ def _load(package: str) -> None:
         from pknd.main import load_daemon
 
         load_daemon()
+        # Most homes of tests are new.
+        import_module("pknd.storage.store.migrations.schema")
     else:
         from pkn_cli.catalogue import COMMANDS
 

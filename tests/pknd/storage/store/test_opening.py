@@ -22,7 +22,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pkn_system import system
 from pknd.base.advice import in_words
 from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, KEPT_BACKUPS, backups, make_backup
-from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import (
@@ -37,7 +37,6 @@ from pknd.storage.store.index.index import IndexReader, NewDocument, add_documen
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.runs import drop_documents
 from pknd.storage.store.migrations import schema
-from pknd.storage.store.migrations.schema import SCHEMA_VERSION
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
@@ -84,7 +83,7 @@ async def test_a_new_database_is_private_and_set_up_to_forget(tmp_path: Path) ->
     assert (tmp_path / "home").stat().st_mode & 0o777 == 0o700
     await store.close()
     assert pragma(store.path, "auto_vacuum") == 2
-    assert pragma(store.path, "user_version") == SCHEMA_VERSION
+    assert pragma(store.path, "user_version") == SCHEMA_VERSION == len(schema.MIGRATIONS._migrations)
     with contextlib.closing(sqlite3.connect(store.path)) as db:
         assert db.execute("PRAGMA journal_mode").fetchone() == ("wal",)
     with contextlib.closing(open_database(store.path)) as db:
@@ -192,7 +191,7 @@ def later(old_home: Path, monkeypatch: pytest.MonkeyPatch) -> Migrations:
     later = Migrations("pkn")
     later._migrations = list(schema.MIGRATIONS._migrations)
     later(name="9001_more")(lambda db: db.execute("CREATE TABLE more (x)"))
-    monkeypatch.setattr("pknd.storage.store.engine.database.MIGRATIONS", later)
+    monkeypatch.setattr(schema, "MIGRATIONS", later)
     monkeypatch.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION + 1)
     return later
 
@@ -222,11 +221,11 @@ async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes
             raise RuntimeError("cut off")
 
     later(name="9002_last")(last)
+    monkeypatch.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION + 2)
     for _ in range(2):
         with pytest.raises(RuntimeError):
             Store.open(old_home)
         with monkeypatch.context() as older, pytest.raises(StoreTooNew):
-            older.setattr("pknd.storage.store.engine.database.MIGRATIONS", schema.MIGRATIONS)
             older.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION)
             Store.open(old_home)
     store = Store.open(old_home)

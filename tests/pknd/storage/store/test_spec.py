@@ -8,8 +8,7 @@ from pathlib import Path
 
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.engine.backups import KEPT_BACKUPS
-from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES
-from pknd.storage.store.migrations.schema import APPLICATION_ID
+from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, APPLICATION_ID
 from pknd.storage.store.store import AT_ONCE_BYTES
 
 CHAPTER = Path(__file__).resolve().parents[4] / "docs" / "spec" / "disk.md"

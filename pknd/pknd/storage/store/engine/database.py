@@ -9,19 +9,19 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
-from sqlite_utils import Database
-
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.engine.wal import damage_in_log
 from pknd.storage.store.errors import OtherDatabase, SqliteTooOld, StoreDamaged, StoreTooNew, translated
-from pknd.storage.store.migrations.schema import APPLICATION_ID, MIGRATIONS, SCHEMA_VERSION
 from pknd.storage.store.records.lookup import OWNER
 from pknd.storage.store.settings import get_setting
 
 DATABASE_NAME = "pkn.db"
+APPLICATION_ID = 0x706B6E31
+SCHEMA_VERSION = 33
+"""The number of migrations. An older pkn refuses a home with a higher one."""
 OLDEST_SQLITE = (3, 35, 0)
 """The first with RETURNING."""
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
@@ -162,16 +162,35 @@ def _prepare(connection: sqlite3.Connection, path: Path) -> None:
     connection.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
     connection.execute("PRAGMA secure_delete = ON").fetchall()
     connection.execute("PRAGMA foreign_keys = ON")
+    # Without it, a row that REPLACE deletes fires no trigger.
+    connection.execute("PRAGMA recursive_triggers = ON")
     # Statement journals and sorters hold texts, so keep them off the disk.
     connection.execute("PRAGMA temp_store = MEMORY")
-    database = Database(connection, execute_plugins=False)
+    applied = _applied_migrations(connection)
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
-    if not is_begun and MIGRATIONS.applied(database) and MIGRATIONS.pending(database):
+    if not is_begun and 0 < applied < SCHEMA_VERSION:
         make_backup(connection, path.parent, now=int(time.time() * 1000))
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+    if applied < SCHEMA_VERSION:
+        _migrate(connection, is_new=is_new)
+    connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
+
+
+def _applied_migrations(connection: sqlite3.Connection) -> int:
+    if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = '_sqlite_migrations'").fetchall():
+        return 0
+    return int(connection.execute("SELECT count(*) FROM _sqlite_migrations").fetchone()[0])
+
+
+def _migrate(connection: sqlite3.Connection, *, is_new: bool) -> None:
+    # These take 3 MiB, and most starts do not need them.
+    from sqlite_utils import Database
+
+    from pknd.storage.store.migrations.schema import MIGRATIONS
+
+    database = Database(connection, execute_plugins=False)
     # A new database takes all steps with one sync.
     with database.atomic() if is_new else contextlib.nullcontext():
         MIGRATIONS.apply(database)
-    connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")

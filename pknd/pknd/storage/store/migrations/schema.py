@@ -1,4 +1,7 @@
-"""The schema, as migrations (SPEC, On disk). A migration that was released is never changed."""
+"""The schema, as migrations (SPEC, On disk). A migration that was released is never changed.
+
+A new one raises `SCHEMA_VERSION` in `engine/database.py`.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +40,6 @@ from pknd.storage.store.migrations.m32_seen_news import seen_news
 from pknd.storage.store.migrations.m33_embeddings import embeddings
 from pknd.storage.store.rows import parts, select_in
 
-SCHEMA_VERSION = 31
-"""Raised with each migration, so that an older pkn refuses a newer home."""
-APPLICATION_ID = 0x706B6E31
 MIGRATIONS = Migrations("pkn")
 
 _FIRST = (
