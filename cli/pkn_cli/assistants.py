@@ -29,6 +29,7 @@ from pkn_protocol.control.verdicts import Verdict
 
 MOST_RESULTS = 50
 _MOST_LISTED = 100
+_WORDS_ONLY = "searched by words only; try other words too"
 _TEXT_CHARS = 100_000
 """Most characters of a text. More would fill an assistant's memory."""
 _NOT_FOUND = frozenset({"no-such-item", "ambiguous", "bad-reference", "retracted"})
@@ -99,7 +100,7 @@ class _Tools:
         if result.unquoted and notes:
             hints.append("no note has the phrase; these have its words")
         if result.meaning_problem:
-            hints.append("searched by words only; try other words too")
+            hints.append(_WORDS_ONLY)
         if result.arriving:
             hints.append("notes are still arriving; ask again in a moment")
         return {"notes": notes, "hint": "; ".join(hints)}
@@ -143,7 +144,8 @@ class _Tools:
                     "sources": self._shown(one.items, MOST_RESULTS),
                 }
                 for one in found.people
-            ]
+            ],
+            "hint": _WORDS_ONLY if found.meaning_problem else "",
         }
 
     def related(self, note: str, limit: int = 5) -> JsonObject:
