@@ -37,6 +37,8 @@ _TOOLS = (
     "playwright",
     "axe-playwright-python",
 )
+_HYPOTHESIS_ON_3_15 = "-Wignore:It looks like `register_random` was passed"
+"""Hypothesis warns there of an object of its own."""
 _FORMATS = ("tests/protocol/text/test_vectors.py", "tests/protocol/records", "tests/docs/test_readme.py")
 _USE = (
     *_FORMATS,
@@ -47,6 +49,8 @@ _USE = (
     "tests/pknd/formats/html",
     "tests/e2e/test_other_words.py",
     "tests/cli/test_help.py",
+    # It needs the tools that write the manual.
+    "--deselect=tests/cli/test_help.py::test_the_command_reference_is_up_to_date",
 )
 
 
@@ -159,7 +163,8 @@ def _test_installed(folder: Path, python: str, installs, tests, without: str | N
         _run(UV, "pip", "install", "--python", inside, "--only-binary=:all:", *packages)
     for file in folder.rglob(without) if without else ():
         file.unlink()
-    _run(inside, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "-m", "not long", *tests)
+    options = ("-q", "--tb=short", "-p", "no:cacheprovider", "-m", "not long", _HYPOTHESIS_ON_3_15)
+    _run(inside, "-m", "pytest", *options, *tests)
 
 
 def _run(*command: str | Path) -> None:

@@ -118,7 +118,7 @@ def test_no_text_calls_anybody(text: str) -> None:
 
 async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
     renderer, patient = Renderer(seconds=1), Renderer(seconds=60)
-    slow = f"```autoit\n{' ' * 20_000}x\n```\n\n<script>"
+    slow = "- *a*\n" * 500_000 + "\n<script>"
     try:
         assert "&lt;script&gt;" in await renderer.markdown(slow)
         assert "<em>well</em>" in await patient.markdown("All is *well* again.")
