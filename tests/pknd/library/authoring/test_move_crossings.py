@@ -92,6 +92,6 @@ async def test_a_followed_file_goes_on_with_its_picture_and_earlier_edits(tmp_pa
             (notes / "one.md").write_text(text.replace("Last", word), "utf-8")
             await reads(ben, one.item, text.replace("First", "Edited").replace("Last", word))
         await move(ann, "One", "private")
-        (notes / "one.md").write_text(text, "utf-8")
+        (notes / "one.md").write_text(text, "utf-8", newline="\n")
         await reads(ann, one.item, text)
         await lists(ben)
