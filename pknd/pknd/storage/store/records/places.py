@@ -16,7 +16,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row, items_by_author
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -102,9 +102,17 @@ def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
 
 
 def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Count each author's shown items, without attachments."""
-    attached = dict(db.execute("SELECT owner, count(*) FROM place WHERE attached GROUP BY owner"))
-    return {author: max(count - attached.get(author, 0), 0) for author, count in items_by_author(db).items()}
+    """Count the shown items that each author began, without attachments. Others' edits change no count."""
+    return dict(
+        db.execute(
+            "SELECT owner, sum(items) FROM ("
+            "SELECT owner, count(*) AS items FROM place WHERE NOT attached GROUP BY owner"
+            " UNION ALL SELECT author, count(DISTINCT item) FROM record"
+            " WHERE kind IN ('bookmark', 'question') AND +head AND rowid NOT IN (SELECT record FROM place)"
+            " GROUP BY +author"
+            ") WHERE owner NOT IN (SELECT author FROM person WHERE trust = 'blocked') GROUP BY owner"
+        )
+    )
 
 
 def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
