@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, has_states, reads, seen
 from tests.support.folders import write
@@ -80,3 +82,42 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
         await reads(ben, page, TEXT.replace("Bake", "Fry"))
         _, choice = await bens.send(f"/items/{page}/merge")
         assert "Fry at 230" in choice and "Bake well well at 230" in choice
+
+
+async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await anns.send("/write", title="Plan", text="Soon.", to="trusted")
+        address = f"/items/{await arrived(ann, 'Plan')}/readers"
+        _, form = await anns.get(address)
+        _, kind = re.findall(r'<option value="(\w+)" selected', form)
+        _, plan = await anns.send(address, to="team", kind=kind)
+        [confirmed] = re.findall(r'name="plan" value="(\w+)"', plan)
+        await anns.send(address, to="team", kind=kind, plan=confirmed)
+        shared = await arrived(ann, "Plan")
+        await reads(ben, shared, "Soon.")
+        assert (await bens.get(f"/items/{shared}/edit"))[0] == 200
+
+
+async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_it(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await anns.send("/write", title="List", text="- tea", to="team")
+        await anns.send("/write", title="Who has the key?", text="", to="team", kind="question")
+        page, _ = await arrived(ben, "List"), await arrived(ben, "Who has the key?")
+        await bens.send(f"/items/{page}/edit", title="List", text="- milk", base=page)
+        _, people = await bens.get("/people")
+        assert f'has written <a href="/people/{did_key(ann.social.people.view.me)}">2 notes' in people
+
+
+async def test_the_inbox_quotes_links_by_their_words(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await anns.send("/write", title="Rye", text=TEXT, to="trusted")
+        note = await arrived(ben, "Rye")
+        said = f"See [[Rye]], [[Rye|the bread]] and [this](pkn:{note}), not `[[code]]`"
+        await bens.send(f"/items/{note}/comments", text=said)
+
+        async def is_quoted() -> bool:
+            return "See Rye, the bread and this, not `[[code]]`" in (await anns.get("/inbox"))[1]
+
+        await until_so("the quotation", is_quoted, True)
