@@ -34,6 +34,7 @@ from pknd.faces.web.words import (
     Speaker,
     day,
     few,
+    former_member,
     listed,
     readers,
     sentence,
@@ -63,8 +64,10 @@ def digest(shown: object) -> str:
 class Near:
     """The people whom this machine knows, for the names in the margin."""
 
-    def __init__(self, people: Iterable[Person]) -> None:
+    def __init__(self, people: Iterable[Person], circle: str | None = None) -> None:
+        """`circle` has the text that is shown. All who wrote there were members at the time."""
         self.people = tuple(people)
+        self._circle = circle
         self._by_id = {person.id: person for person in self.people}
         self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
         self.trusted = [self.called(one) for one in self.people if one.trust is Trust.TRUSTED]
@@ -86,7 +89,7 @@ class Near:
     def speaker(self, item: ItemSummary) -> Speaker:
         """The author of an item."""
         person = self._by_id.get(item.author)
-        return speaker(
+        by = speaker(
             item.author,
             item.author_name,
             claimed=item.author_claimed,
@@ -95,6 +98,8 @@ class Near:
             circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
+        has_left = item.distance == 1 and person is not None and _is_stranger(person)
+        return former_member(by, item.audience) if has_left else by
 
     def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
         """A person who is named in a remark."""
@@ -103,7 +108,8 @@ class Near:
         person = self._by_id.get(author)
         if person is None:
             return speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
-        return speaker_of(person, self.via(author))
+        by = speaker_of(person, self.via(author))
+        return former_member(by, self._circle) if self._circle and _is_stranger(person) else by
 
     def member(self, one: CircleMember) -> str:
         """The name of a person in a circle; a claimed one stands in quotes."""
@@ -120,6 +126,10 @@ class Near:
         by = self.by_id(comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own)
         # The list of people lacks the name that a colleague has in a circle.
         return replace(by, name=comment.author_name) if by.far == 1 and not comment.author_claimed else by
+
+
+def _is_stranger(person: Person) -> bool:
+    return person.trust is Trust.NONE and person.distance is None and not person.circles
 
 
 class Face:
@@ -187,6 +197,14 @@ class Face:
         if self._near is None or self.now() - self._near[0] > within_ms:
             self._near = self.now(), Near((await self.services.people.people(counted=False)).people)
         return self._near[1]
+
+    async def speakers_of(self, item: ItemDetail) -> Near:
+        """The people for the page of an item, where former members of its circle are no strangers."""
+        near = await self.speakers()
+        is_in_circle = item.audience not in AUDIENCES and any(
+            item.audience == one.name for one in await self.circles()
+        )
+        return Near(near.people, item.audience) if is_in_circle else near
 
     async def circles(self) -> list[Circle]:
         """The circles for which the user can write."""

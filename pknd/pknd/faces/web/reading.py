@@ -57,7 +57,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
             raise
         return face.page(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
-    near, history = await asyncio.gather(face.speakers(), face.services.items.history(ref))
+    near, history = await asyncio.gather(face.speakers_of(detail), face.services.items.history(ref))
     by = near.by_id(
         detail.author,
         detail.author_name,

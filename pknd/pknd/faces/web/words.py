@@ -93,6 +93,11 @@ def speaker_of(person: Person, via: str | None = None) -> Speaker:
     )
 
 
+def former_member(by: Speaker, circle: str) -> Speaker:
+    """Place a person beside what they wrote for a circle before they left it."""
+    return Speaker(by.id, by.name, 1, f"formerly in {circle}")
+
+
 def when(time_ms: int, now_ms: int) -> str:
     """Say a time as people do, in the machine's own time zone."""
     try:
