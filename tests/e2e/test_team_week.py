@@ -51,8 +51,11 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         anna.pkn("circle", "remove", "aero", "Chiara")
         visit(dario, "/", "has left the circle")
         visit(dario, "/folder?circle=aero&path=/Workshop", "Wing repair")
-        # The console reports the refused folder.
-        wide.complaints[:] = [one for one in wide.complaints if "422" not in one]
+        follow(dario, "Wing repair")
+        assert "stranger" not in dario.inner_text("main"), "Chiara wrote it as a member"
+        visit(dario, "/search?q=epoxy", "formerly in aero")
+        # The console reports the refused folder and the deleted picture.
+        wide.complaints[:] = [one for one in wide.complaints if not re.search("422|410", one)]
         wide.close()
         narrow.close()
 
@@ -149,6 +152,9 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     chiara.get_by_label("Delete it here and for everybody").check()
     press(chiara, "Delete")
     wait_for("the picture to go", lambda: not dario.request.get(picture).ok)
+    visit(chiara, "/write")
+    chiara.fill(TEXT, f"Costs: ![last year](pkn:{picture.split('/')[-2]})")
+    read(chiara, "Picture not available: last year")
 
 
 def press(page: Page, button: str) -> None:

@@ -14,10 +14,11 @@ from markupsafe import Markup
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import ITEM_LINK
+from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.html.renderer import as_written
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.texts import Find, cleaned
 from pknd.library.authoring.link_titles import name_in_link
 from pknd.library.items.embeds import Embeds, Text
 from pknd.library.items.links import Links
@@ -31,6 +32,9 @@ _IN_COMMENT = re.compile(
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
 )
 """Code and other tags match too, so that nothing within them is taken for a link."""
+_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
+"""The cleaner takes the source from a picture that is no item. It escapes the quotes in attributes."""
+_DESCRIPTION = re.compile(r' alt="([^"]*)"')
 _REMARKS = {
     TextState.UNREACHABLE: "Its text has not arrived yet.",
     TextState.CUT: "This is its beginning.",
@@ -50,16 +54,13 @@ async def _complete(request: web.Request) -> web.StreamResponse:
 
 
 def new_pages(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
-    """Give each link to a missing page the address of an editor that makes it."""
+    """Give each link to a missing page the address of an editor that makes it, or "" if none can."""
     addresses = {}
     for href in missing:
         above, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
-        wanted = {
-            "title": title.removesuffix(".md"),
-            "to": audience,
-            "folder": (above if slash else folder).strip("/"),
-        }
-        addresses[href] = f"/write?{urlencode(wanted)}"
+        place = above if slash else folder
+        wanted = {"title": title.removesuffix(".md"), "to": audience, "folder": place.strip("/")}
+        addresses[href] = "" if path_problem(typed_path(place)) else f"/write?{urlencode(wanted)}"
     return addresses
 
 
@@ -74,9 +75,16 @@ def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     return new_pages(missing, item.audience, item.folder)
 
 
-def clean(page: str, links: Links) -> Markup:
-    """Clean a text whose links lead into the page; blocking."""
-    return cleaned(links.in_place(page), links.find)
+def clean(page: str, links: Links, find: Find | None = None) -> Markup:
+    """Clean a text whose links lead into the page, and put words in place of missing pictures; blocking."""
+    safe = str(cleaned(links.in_place(page), find or links.find))
+    return Markup(_WITHOUT_SOURCE.sub(_missing_picture, safe))  # noqa: S704 - the new parts are escaped
+
+
+def _missing_picture(picture: re.Match[str]) -> str:
+    found = _DESCRIPTION.search(picture[1])
+    words = html.escape(html.unescape(found[1])) if found else ""
+    return f'<span class="missing-picture">Picture not available{words and ": "}{words}</span>'
 
 
 async def with_embeds(face: Face, text: Text, audience: str) -> Text:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import html
 import mimetypes
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, unquote
@@ -13,13 +14,16 @@ from markupsafe import Markup
 from pkn_protocol.records.paths import typed_path
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import FACE, Face, field
-from pknd.faces.web.linked_texts import new_pages, with_embeds
+from pknd.faces.web.linked_texts import clean, new_pages, with_embeds
 from pknd.faces.web.pending import PendingFile
+from pknd.faces.web.words import few
 from pknd.formats.capture.comments import without_comments
+from pknd.formats.html.diagrams import DRAWN
 from pknd.formats.html.renderer import as_written
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.texts import Find
+from pknd.library.authoring.link_titles import name_in_link
 from pknd.library.items.embeds import Text, assembled
-from pknd.library.items.links import PICTURES, Links
+from pknd.library.items.links import EMBEDDED, PICTURES, Links
 
 
 @value_class
@@ -54,11 +58,20 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
         key = pending.get(unquote(href.strip("[]").partition("|")[0]))
         return links.find(href) if key is None else f"/pending/{key}"
 
-    def clean(part: str, its: Links) -> str:
-        return cleaned(its.in_place(part), find if its is links else its.find)
+    def clean_part(part: str, its: Links) -> str:
+        return clean(part, its, find if its is links else None)
 
+    warnings += await asyncio.to_thread(_of_missing_pictures, page, links, find)
     shown = await with_embeds(face, Text(item.item if item else "", "", page, links), to)
-    return Preview(await asyncio.to_thread(assembled, shown, clean), [*draft.warnings, *warnings])
+    return Preview(await asyncio.to_thread(assembled, shown, clean_part), [*draft.warnings, *warnings])
+
+
+def _of_missing_pictures(page: str, links: Links, find: Find) -> list[str]:
+    """Warn of pictures that the text names, and that are neither attached nor in the collection."""
+    sources = (html.unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(page)))
+    missing = (one for one in sources if not one.startswith(DRAWN) and name_in_link(one) and not find(one))
+    names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
+    return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []
 
 
 async def _preview(request: web.Request) -> web.StreamResponse:

@@ -132,3 +132,18 @@ async def test_a_path_in_a_very_long_text_attaches_nothing(anna: Inside, tmp_pat
     (tmp_path / "passport.png").write_bytes(photo("PNG"))
     await anna.daemon.library.items.edit(note.item, EditRequest(text=text, files_in=str(tmp_path)))
     assert (await seen(anna.daemon, note.item)).linked == ()
+
+
+async def test_writer_and_reader_are_told_of_missing_pictures(browser: Browser) -> None:
+    text = '![Plan "&lt;b&gt;"](../../plan.png) ![](sub/map.png) ![[pond.png|200]] ![Here](c.png)'
+    text += " [[a/../../b]]\n\n```mermaid\ngraph TD\nA --> B\n```"
+    _, page = await browser.get("/write")
+    page = await submit(browser, page, ("c.png", photo("JPEG")), title="Trip", text=text, preview="1")
+    warnings = html.fromstring(page).xpath("//p[@class='warning']/text()")
+    assert warnings[-1].startswith('Readers will not see "../../plan.png", "sub/map.png" and "pond.png";')
+
+    [shown] = html.fromstring(await submit(browser, page)).xpath("//article//*[@class='prose']")
+    assert shown.text_content().count("Picture not available") == 3
+    assert 'Picture not available: Plan "<b>"' in shown.text_content()
+    assert [one.get("alt") for one in shown.iter("img")] == ["Here", "Diagram"]
+    assert not shown.xpath(".//a[@href]"), "no page can be made in a folder called .."
