@@ -104,8 +104,11 @@ class Discovering:
         weights = replace(self._config.config.rank_weights, ratings=0.0)
         query, question = _query_like(db, held), self._meaning.like(db, held.rowid)
         hits = self._matches(db, query, question, self._people.view, limit + _OWN_VERSIONS, weights)
-        others = [hit.held for hit in hits if hit.held.record.item_id != held.record.item_id]
-        places = ((one, place_of(db, one.record.item_id)) for one in others)
+        others: dict[Cid, Held] = {}
+        for hit in hits:
+            others.setdefault(hit.held.record.item_id, hit.held)
+        others.pop(held.record.item_id, None)
+        places = ((one, place_of(db, item)) for item, one in others.items())
         return [one for one, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:

@@ -121,3 +121,16 @@ async def test_the_inbox_quotes_links_by_their_words(tmp_path: Path) -> None:
             return "See Rye, the bread and this, not `[[code]]`" in (await anns.get("/inbox"))[1]
 
         await until_so("the quotation", is_quoted, True)
+
+
+async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await anns.send("/write", title="Rye", text=TEXT, to="team")
+        await anns.send("/write", title="Spelt", text=TEXT + "Or spelt.", to="team")
+        page, other = await arrived(ben, "Rye"), await arrived(ben, "Spelt")
+        await anns.send(f"/items/{page}/edit", title="Rye", text=TEXT.replace("230", "240"), base=page)
+        await reads(ben, page, TEXT.replace("230", "240"))
+        await bens.send(f"/items/{page}/edit", title="Rye", text=TEXT.replace("230", "250"), base=page)
+        assert len((await seen(ben, page)).heads) == 2
+        assert [one.title for one in (await seen(ben, other)).related] == ["Rye"]
