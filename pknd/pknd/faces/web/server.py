@@ -140,7 +140,8 @@ async def _with_headers(request: web.Request, response: web.StreamResponse) -> N
     for name, value in _HEADERS.items():
         response.headers.setdefault(name, value)
     if request.path.startswith("/static/"):
-        response.headers["Cache-Control"] = "max-age=3600"
+        # Short, so that old scripts do not outlast an upgrade.
+        response.headers["Cache-Control"] = "max-age=60"
 
 
 async def _style(_: web.Request) -> web.StreamResponse:
