@@ -132,7 +132,7 @@ def test_words_that_no_text_keeps_are_named(ann: Node) -> None:
     assert "too common" in ann.run("query", "don't").stderr
     assert "two characters or more" in ann.run("query", "日").stderr
     assert "no peer was asked; pkn peers shows" in ann.run("query", "zyzzogeton").stderr
-    assert ann.run("query", "zyzzogeton", "--local").stderr.endswith("no peer was asked\n")
+    assert ann.run("query", "zyzzogeton", "--local").stderr.splitlines()[0].endswith("no peer was asked")
 
 
 @pytest.mark.parametrize("petname", ["you", "Me", "hwhR68YQSa", "z6MkFriend"])
