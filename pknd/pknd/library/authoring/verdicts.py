@@ -10,7 +10,7 @@ from itertools import islice
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
-from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.model import Comment
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import (
@@ -22,6 +22,7 @@ from pknd.storage.store.records.lookup import (
     held_of_row,
     versions,
 )
+from pknd.storage.store.records.places import folder_moves
 from pknd.storage.store.records.remarks import REMARKS, current_remark, name_of
 
 YEAR_MS = 365 * 24 * 3600 * 1000
@@ -39,7 +40,7 @@ def verdicts_on(
         return ()
     origins = {
         one.record.id: line[-1].record.id
-        for line in (_moves(db, cid) for cid in shown or _read_as_one(db, held))
+        for line in (folder_moves(db, cid) for cid in shown or _read_as_one(db, held))
         for one in line
     }
     newest: dict[AuthorId, Verdict] = {}
@@ -73,22 +74,6 @@ def verdicts_on(
             answer=answer,
         )
     return tuple(newest.values())
-
-
-def _moves(db: sqlite3.Connection, version: Cid) -> list[Held]:
-    """List a version, and those before it that differ from it in their folder alone."""
-    found: list[Held] = []
-    held = get(db, version)
-    while held is not None and (not found or _is_move(held.record.body, found[-1].record.body)):
-        found.append(held)
-        held = get(db, held.record.replaces[0]) if held.record.replaces else None
-    return found
-
-
-def _is_move(old: object, new: object) -> bool:
-    if not (isinstance(old, Item) and isinstance(new, Item)):
-        return False
-    return old.path != new.path and (old.payload, old.title, old.url) == (new.payload, new.title, new.url)
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
@@ -145,7 +130,7 @@ def unconfirmed(
     def is_due(held: Held) -> bool:
         newest = next(iter(verdicts_on(db, held, view)), None)
         if newest is None:
-            return (_moves(db, held.record.id) or [held])[-1].record.time < since
+            return (folder_moves(db, held.record.id) or [held])[-1].record.time < since
         return newest.mark == OUT_OF_DATE or newest.time < since
 
     rows = db.execute(

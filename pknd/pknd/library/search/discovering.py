@@ -32,7 +32,8 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, collection, query_languages
 from pknd.storage.store.records.lookup import Filter, Held
-from pknd.storage.store.records.places import place_of
+from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.places import folder_moves, place_of
 
 if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
@@ -133,7 +134,11 @@ class Discovering:
             for hit in hits
             if hit.held.record.kind != "question" and (private or hit.held.record.audience != PRIVATE)
         ]
-        ranked = experts((h.held.record.author, h.held.record.id, h.rank.score) for h in known)
+        ranked = experts(
+            (writer, hit.held.record.id, hit.rank.score)
+            for hit in known
+            for writer in _writers(db, hit.held, view)
+        )
         return ranked, {hit.held.record.id: hit.held for hit in known}
 
     def _understood(self, db: sqlite3.Connection, request: WhoRequest) -> Understood:
@@ -195,6 +200,17 @@ class Discovering:
             doubted=view.doubted,
             limit=limit,
         )
+
+
+def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[AuthorId]:
+    """Name the people who began an item and who last changed its text. A mover has written nothing."""
+    record = held.record
+    if not record.replaces:
+        return {record.author}
+    people = (owner_of(db, record.item_id), folder_moves(db, record.id)[-1].record.author)
+    # The rank is that of the version's author, and must not lift a stranger.
+    near = {one for one in people if one is not None and (one == record.author or one in view.neighbours)}
+    return near or {record.author}
 
 
 def _query_like(db: sqlite3.Connection, held: Held) -> Understood:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -225,6 +226,22 @@ async def test_a_move_keeps_the_verdicts_and_the_age_of_a_text(tmp_path: Path) -
         assert (await seen(ann.daemon, true.id)).verdicts
         await library.items.edit(true.id, EditRequest(text=BOTH, folder="b"))
         assert not (await seen(ann.daemon, true.id)).verdicts
+
+
+async def test_a_page_counts_for_its_writers_and_not_for_a_mover(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+
+        async def experts() -> set[str]:
+            found = await ben.library.discovering.who(WhoRequest(query="rye"))
+            return {one.author_name for one in found.people}
+
+        page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
+        await reaches(ben, page)
+        await ben.library.items.edit(page.item, EditRequest(folder="a"))
+        assert (await seen(ben, page.item)).versions == 2
+        assert await experts() == {"Ann"}
+        await ben.library.items.edit(page.item, EditRequest(text=HOT))
+        assert await experts() == {"Ann", "Ben"}
 
 
 async def test_a_restored_author_takes_in_no_edit_twice(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.rows import insert_rows, select_found
 
@@ -50,6 +50,22 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
         (item,),
     ).fetchone()
     return None if row is None else Place(row[0], row[1], key_path(row[2]) if row[3] else None, bool(row[4]))
+
+
+def folder_moves(db: sqlite3.Connection, version: Cid) -> list[Held]:
+    """List a version, and those before it that differ from it in their folder alone."""
+    found: list[Held] = []
+    held = get(db, version)
+    while held is not None and (not found or _is_move(held.record.body, found[-1].record.body)):
+        found.append(held)
+        held = get(db, held.record.replaces[0]) if held.record.replaces else None
+    return found
+
+
+def _is_move(old: object, new: object) -> bool:
+    if not (isinstance(old, Item) and isinstance(new, Item)):
+        return False
+    return old.path != new.path and (old.payload, old.title, old.url) == (new.payload, new.title, new.url)
 
 
 def folder_key(path: str) -> str:
