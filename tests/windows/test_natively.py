@@ -73,6 +73,22 @@ def test_a_program_on_the_port_of_a_dead_daemon_gets_no_text(anna: Node, tmp_pat
         assert b"diary" not in hearing.result()
 
 
+def test_a_command_gives_up_on_a_frozen_daemon(anna: Node, tmp_path: Path) -> None:
+    def ask() -> None:
+        with pytest.raises(pkn_client.Error, match="has not answered"):
+            list(pkn_client.connect(tmp_path).stream("POST", "/v1/import", body={}))
+
+    with ThreadPoolExecutor() as threads, socket.create_server(("127.0.0.1", 0)) as frozen:
+        frozen.settimeout(30)
+        address = json.loads((anna.home / "control.json").read_bytes()) | {"port": frozen.getsockname()[1]}
+        with open(tmp_path / "control.json", "x", opener=system.open_descriptor) as file:
+            json.dump(address, file)
+        asking = threads.submit(ask)
+        with frozen.accept()[0] as connection:
+            connection.sendall(f"HTTP/1.1 200 OK\r\nPkn-Proof: {address['proof']}\r\n\r\n".encode())
+            asking.result(30)
+
+
 def test_a_key_that_everybody_can_read_is_refused(tmp_path: Path) -> None:
     node = Node("Bruno", tmp_path)
     key = node.home / "keys" / "device.key"

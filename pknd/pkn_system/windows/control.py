@@ -10,8 +10,10 @@ from __future__ import annotations
 import hmac
 import json
 import os
+import select
 import socket
 import sys
+import time
 from collections.abc import Mapping
 from contextlib import ExitStack
 from itertools import takewhile
@@ -28,6 +30,7 @@ _PROOF_HEADER = "Pkn-Proof"
 _SECRET_BYTES = 32
 _MOST_LINES = 32
 _LINE_BYTES = 64 * 1024
+_TURN_SECONDS = 0.25
 
 
 class Address(NamedTuple):
@@ -58,6 +61,25 @@ class LoopbackListener(ControlListener):
             raise UnsafeSocket("the request lacks the token")
 
 
+class _Interruptible(socket.socket):
+    """A socket whose reader stops waiting when another thread shuts it down, as on other systems."""
+
+    _is_shut = False
+
+    def shutdown(self, how: int, /) -> None:
+        self._is_shut = True
+        super().shutdown(how)
+
+    def recv_into(self, *arguments: Any, **named: Any) -> int:
+        seconds, began = self.gettimeout(), time.monotonic()
+        while not select.select([self], [], [], _TURN_SECONDS)[0]:
+            if self._is_shut:
+                return 0
+            if seconds is not None and time.monotonic() - began > seconds:
+                raise TimeoutError("timed out")
+        return super().recv_into(*arguments, **named)
+
+
 def read_address(path: Path, privacy: Privacy) -> Address:
     try:
         written = json.loads(path.read_bytes())
@@ -72,7 +94,9 @@ def read_address(path: Path, privacy: Privacy) -> Address:
 def connect(address: Address, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
     authorization = f"Bearer {address.token}"
     with ExitStack() as on_failure:
-        connection = on_failure.enter_context(socket.create_connection((_HOST, address.port), seconds))
+        connection = on_failure.enter_context(_Interruptible())
+        connection.settimeout(seconds)
+        connection.connect((_HOST, address.port))
         connection.sendall(
             f"HEAD /v1/ HTTP/1.1\r\nHost: pkn\r\nAuthorization: {authorization}\r\n\r\n".encode()
         )
