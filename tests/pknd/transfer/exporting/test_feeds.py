@@ -118,7 +118,7 @@ async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path)
         base = served.address.removesuffix("feed.xml")
         for address, headers, status in (
             (f"{base}{private.item}/content", {}, 404),
-            (f"{base[:-2]}x/feed.xml", {}, 404),
+            (f"{base[:-2]}{'y' if base[-2] == 'x' else 'x'}/feed.xml", {}, 404),
             (served.address, {"Host": "rebound.example"}, 403),
             (served.address, {"Origin": "https://other.example"}, 403),
             (f"{base.partition('/feeds')[0]}/", {}, 403),
