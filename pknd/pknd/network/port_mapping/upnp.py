@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import AsyncIterator
 from ipaddress import IPv4Address
 
@@ -28,6 +29,9 @@ _MOST_BYTES = 256 * 1024
 _PORT_TAKEN, _ONLY_PERMANENT = 718, 725
 _MOST_TRIES = 8
 """Other machines of the household may have the same port, and then the next ones."""
+
+# The library logs a network that has gone as an error. That is normal on a laptop, and ends in NoAnswer.
+logging.getLogger("async_upnp_client.ssdp").setLevel(logging.CRITICAL)
 
 
 class Upnp:
