@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -63,6 +64,9 @@ def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str, con
                 anna.pkn("restore", backup, "--yes")
             else:
                 damage(anna, lost)
+                if not continued:
+                    # A daily copy may have the table too.
+                    shutil.rmtree(anna.home / "backups", ignore_errors=True)
                 assert anna.pkn("repair", "--yes")["repaired"]
         finally:
             anna.run("down")

@@ -23,6 +23,8 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OwnFileRow, own_file_row
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.departures import withhold_unlisted
+from pknd.storage.store.records.former_members import former_members
 from pknd.storage.store.records.ingest import Status
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.sources.source_files import forget_sources
@@ -65,9 +67,8 @@ def salvage(
         target.execute("BEGIN IMMEDIATE")
         for table in (*SET_UP, *KEPT):
             _take_table(source, target, table, done)
+        _keep_departures(target)
         _remove_retracted(target)
-        # The backup's records may be from before a departure, so the daemon applies all again.
-        target.execute("UPDATE former_member SET parts = x''")
     blocks = _Blocks(source, target, files)
     epochs = {tag: EpochKey(secret) for tag, secret in target.execute("SELECT tag, secret FROM epoch")}
     # Devices go first, since ingesting their records needs them.
@@ -158,6 +159,19 @@ def _both_ends(
         except (sqlite3.Error, ValueError, OverflowError):
             continue
     return list(found.values()), columns, False
+
+
+def _keep_departures(target: sqlite3.Connection) -> None:
+    """Keep former members' late retractions without effect. Once one has deleted, nothing undoes it."""
+    # Their table may be the damaged one, and the lists of their work name them too.
+    target.execute(
+        "INSERT OR IGNORE INTO former_member SELECT DISTINCT author, circle, x'', 0 FROM listed_record"
+    )
+    # The backup may be from before a departure.
+    for person, circle in former_members(target):
+        withhold_unlisted(target, circle, person)
+    # The daemon applies all departures again.
+    target.execute("UPDATE former_member SET parts = x''")
 
 
 def _remove_retracted(target: sqlite3.Connection) -> None:

@@ -44,6 +44,13 @@ def apply_departure(
     _release(db, person)
     if since is None:
         return False
+    late = withhold_unlisted(db, circle, person)
+    has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
+    return has_removed is not None or any(held.record.kind in DELETING_KINDS for held in late)
+
+
+def withhold_unlisted(db: sqlite3.Connection, circle: str, person: AuthorId) -> list[Held]:
+    """Take the effect from a former member's records that no departure lists, and return them."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
         " AND rowid NOT IN (SELECT inner FROM listed_record CROSS JOIN record USING (id)"
@@ -53,8 +60,7 @@ def apply_departure(
     late = [held for held in map(held_of_row, rows.fetchall()) if is_withheld(db, held.record)]
     for held in late:
         _withhold(db, held)
-    has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
-    return has_removed is not None or any(held.record.kind in DELETING_KINDS for held in late)
+    return late
 
 
 def apply_return(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
