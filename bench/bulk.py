@@ -181,7 +181,7 @@ def _latency(here: Client, there: Client, word: str) -> float:
 def _published(anna: Node, bruno: Node, file: LargeFile, audience: str) -> str:
     """The file, with new chunks, in Bruno's list."""
     known = _items(bruno)
-    client_of(anna).call(PUBLISH, PublishRequest(path=str(file.renewed()), audience=audience))
+    client_of(anna).call(PUBLISH, PublishRequest(path=str(file.renewed()), audience=audience, widen=True))
     wait_for("the item", lambda: bool(_items(bruno) - known), seconds=_WAIT_SECONDS)
     [item] = _items(bruno) - known
     return item
