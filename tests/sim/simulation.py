@@ -178,8 +178,9 @@ class Simulation:
 
     def _compare_once_more(self) -> dict[str, int]:
         """Go on until every connection has been compared again, and count what that found."""
-        # Those that are made meanwhile may be between people who have never met.
-        links = [link for node in self.nodes for link in node.links.values()]
+        # New ones, and those that are made meanwhile, may be between people who have never met.
+        settled = self.events.now - _COMPARED_WITHIN_MS
+        links = [link for node in self.nodes for link in node.links.values() if link.since <= settled]
         for link in links:
             link.sent.clear()
         self.events.run_until(self.events.now + _COMPARED_WITHIN_MS)
