@@ -42,6 +42,8 @@ from pknd.storage.store.index.postings import (
 from pknd.storage.store.rows import insert_rows, select_in
 from pknd.storage.store.sources.web_pages import counted_page
 
+_FEW_STEMS = 256
+"""Up to this number, finding each stem is quicker than counting whole chunks."""
 _Head: TypeAlias = tuple[int, int, bool, str]
 """A row of `document`: number, length in stems, whether it is public, language tag."""
 
@@ -300,8 +302,12 @@ class IndexReader:
 
     def held(self, stems: Iterable[int]) -> frozenset[int]:
         """Pick the stems that some document has, or had."""
-        ordered = np.array(sorted(set(stems)), np.uint32)
-        return frozenset(ordered[self.counts(ordered) > 0].tolist() if len(ordered) else ())
+        wanted = sorted(set(stems))
+        if len(wanted) <= _FEW_STEMS:
+            self.look_up(wanted)
+            return frozenset(stem for stem in wanted if len(self.list_of(stem)))
+        ordered = np.array(wanted, np.uint32)
+        return frozenset(ordered[self.counts(ordered) > 0].tolist())
 
     def counts(self, stems: Words) -> NDArray[np.int64]:
         """Count the documents of each sorted stem, including removed ones."""
