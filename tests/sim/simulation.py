@@ -179,8 +179,7 @@ class Simulation:
     def _compare_once_more(self) -> dict[str, int]:
         """Go on until every connection has been compared again, and count what that found."""
         # New ones, and those that are made meanwhile, may be between people who have never met.
-        settled = self.events.now - _COMPARED_WITHIN_MS
-        links = [link for node in self.nodes for link in node.links.values() if link.since <= settled]
+        links = [link for node in self.nodes for link in node.links.values() if self._is_settled(link.since)]
         for link in links:
             link.sent.clear()
         self.events.run_until(self.events.now + _COMPARED_WITHIN_MS)
@@ -205,9 +204,12 @@ class Simulation:
 
     def judge(self, oracle: Oracle, node: Node) -> Verdict:
         held = {self.number_of[author]: ids for author, ids in node.store.ids().items()}
-        # With whom it is connected for a moment only, it is not in step yet.
-        connected = {o for o, li in node.by_node.items() if li.since + _COMPARED_WITHIN_MS <= self.events.now}
+        connected = {other for other, link in node.by_node.items() if self._is_settled(link.since)}
         return oracle.judge(node.number, held, node.now(), connected=connected, met=node.met)
+
+    def _is_settled(self, since: float) -> bool:
+        """Tell whether a connection has lasted long enough for its two ends to be in step."""
+        return since + _COMPARED_WITHIN_MS <= self.events.now
 
     def wide(self) -> list[Journey]:
         """The journeys of records that everybody wants and no partition disturbed."""
