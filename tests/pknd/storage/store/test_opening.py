@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import shutil
 import sqlite3
 import subprocess
 import sys
+import threading
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
@@ -21,8 +23,14 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_system import system
 from pknd.base.advice import in_words
-from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, KEPT_BACKUPS, backups, make_backup
-from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database
+from pknd.storage.store.engine.backups import (
+    BACKUP_INTERVAL_MS,
+    KEPT_BACKUPS,
+    backups,
+    good_backups,
+    make_backup,
+)
+from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database, was_closed_in_order
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import (
@@ -274,6 +282,27 @@ async def test_a_backup_that_fails_leaves_the_one_before(store: Store, anna: Per
         make_backup(closed, store.home, now=NOW)
     assert backups(store.home) == [before]
     assert list(before.parent.iterdir()) == [before]
+
+
+async def test_a_store_closes_in_order_after_backups_that_began_at_once_and_lost_their_callers(
+    store: Store, anna: Person
+) -> None:
+    await store.write(anna.join)
+    together = threading.Barrier(4, timeout=30)
+
+    async def begin_and_leave() -> None:
+        together.wait()
+        caller = asyncio.create_task(store.back_up())
+        await asyncio.sleep(0)
+        caller.cancel()
+
+    await asyncio.gather(
+        *(asyncio.to_thread(asyncio.run, begin_and_leave()) for _ in range(together.parties))
+    )
+    await store.back_up()
+    await store.close()
+    assert was_closed_in_order(store.path)
+    assert list(good_backups(store.home)) == backups(store.home) != []
 
 
 def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_path: Path) -> None:

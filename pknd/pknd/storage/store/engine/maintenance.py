@@ -42,10 +42,13 @@ class Maintenance:
         self._one = threading.Lock()
         self._closing = threading.Event()
         self._threads: list[threading.Thread] = []
+        self._beginning = threading.Lock()
 
     def back_up(self, *, replace_all: bool = False) -> Future[Path]:
         """Begin a backup of the database. The result raises what `make_backup` raises."""
         future: Future[Path] = Future()
+        # The backup goes on if its caller is cancelled, and then sets its result.
+        future.set_running_or_notify_cancel()
 
         def work() -> None:
             try:
@@ -69,6 +72,7 @@ class Maintenance:
         Any damage stops all writes.
         """
         first: Future[None] = Future()
+        first.set_running_or_notify_cancel()
         self._begin(lambda: self._look(first), "pkn-check")
         return first
 
@@ -84,10 +88,11 @@ class Maintenance:
             system.lower_thread_priority()
             work()
 
-        self._threads = [thread for thread in self._threads if thread.is_alive()]
         thread = threading.Thread(target=run, name=name, daemon=True)
-        self._threads.append(thread)
-        thread.start()
+        # The writer and the loop both begin backups. A thread that `close` misses keeps the database open.
+        with self._beginning:
+            thread.start()
+            self._threads = [*(other for other in self._threads if other.is_alive()), thread]
 
     def _go_on(self) -> None:
         if self._closing.is_set():
