@@ -11,6 +11,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import Sheet, submitted
 from pknd.faces.web.face import FACE, Face
@@ -29,11 +30,22 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     values = {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
-    default = (await face.services.config.setting("default_audience")).value
-    # An address may come from anywhere, so it cannot make a text public.
-    offered = (PRIVATE, *(one.name for one in await face.circles()))
-    values["to"] = to if (to := request.query.get("to", "")) in offered else default
+    values["to"] = await _preselected(face, request.query.get("to", ""))
     return face.page(request, "write.html", values=values, **await _context(face))
+
+
+async def _preselected(face: Face, asked: str) -> str:
+    """Choose the readers that the form shows first. `asked` comes from the address."""
+    circles = [one.name for one in await face.circles()]
+    # An address may come from anywhere, so it cannot make a text public.
+    if asked in (PRIVATE, *circles):
+        return asked
+    default = await face.services.config.setting("default_audience")
+    is_unchosen = not asked and default.source is SettingSource.DEFAULT
+    # A team's link makes nobody trust anybody, so the usual readers would be nobody.
+    if is_unchosen and len(circles) == 1 and not (await face.speakers()).trusted:
+        return circles[0]
+    return default.value
 
 
 async def _write(request: web.Request) -> web.StreamResponse:

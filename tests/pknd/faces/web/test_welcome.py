@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.people import ConnectRequest
+from pkn_protocol.records.ids import did_key
+from tests.support.authoring import seen
 from tests.support.inside import Inside
 from tests.support.page import browser_of, published
 
@@ -33,6 +37,23 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path):
         assert status == 200 and 'class="front"' in page and "Wind tunnels are booked here." in page
         assert [one.name for one in (await anna.daemon.social.circles.circle("aero")).members] == ["Bruno"]
         assert "Welcome to pkn" not in (await browser.get("/welcome"))[1]
+
+        async def preselected(address: str = "/write") -> list[str]:
+            return re.findall(r'name="to"[^>]* value="(\w+)"[^>]* checked', (await browser.get(address))[1])
+
+        assert await preselected() == ["aero"]
+        assert await preselected("/write?to=trusted") == ["trusted"]
+        unnamed = await published(new, "# From a script")
+        assert (await seen(new.daemon, unnamed)).audience == "trusted"
+        await new.config.set("default_audience", "trusted")
+        assert await preselected() == ["trusted"], "the user's own choice"
+        await new.config.unset("default_audience")
+        await browser.send("/circles/new", name="choir")
+        assert await preselected() == ["trusted"], "one of two circles would be a guess"
+        await browser.send("/circles/delete", name="choir")
+        assert await preselected() == ["aero"]
+        await new.daemon.social.people.trust(did_key(anna.env.keys.author), petname="Anna")
+        assert await preselected() == ["trusted"]
 
 
 async def test_the_link_is_optional(tmp_path):
