@@ -7,6 +7,7 @@ import sqlite3
 from pkn_protocol.control.verdicts import OUT_OF_DATE
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
 from pknd.storage.store.records.lookup import Held, get, get_row, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named, remarks_on
@@ -46,3 +47,19 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     if body.patch is None and body.mark != OUT_OF_DATE:
         return False
     return any(one.record.author == me for one in versions(db, held.record.item_id))
+
+
+def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list[int]:
+    """List the rows of the versions with which a reply's author has accepted a change by the user."""
+    body = reply.record.body
+    if not isinstance(body, Comment) or body.mark != ACCEPTED or not is_answer(db, reply, me):
+        return []
+    named = (get(db, cid) for cid in body.base)
+    own = (reply.record.author, reply.record.item_id)
+    return [one.rowid for one in named if one and (one.record.author, one.record.item_id) == own]
+
+
+def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId, *, now: int) -> bool:
+    """Tell whether a reply says that a version is the user's accepted change."""
+    comments = remarks_on(db, version.record.item_id, now=now).comments
+    return any(version.rowid in accepted_versions(db, one, me) for one in comments)

@@ -24,7 +24,13 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.library.items.summaries import Holders, fields_of, summary_of
-from pknd.library.news.addressed import is_answer, is_new_mention, other_wordings
+from pknd.library.news.addressed import (
+    accepted_versions,
+    is_accepted_change,
+    is_answer,
+    is_new_mention,
+    other_wordings,
+)
 from pknd.library.news.questions import Question, Questions
 from pknd.library.search.texts import Texts
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -192,6 +198,8 @@ class Gatherer:
             try:
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
                 reason = self._reason(db, came, view, trusted)
+                answer = get_row(db, came.rowid) if reason is Reason.ANSWER else None
+                covered = () if answer is None else tuple(accepted_versions(db, answer, view.me))
                 matching = self._matching(db, came, view, questions) if questions and came.head else {}
             except (sqlite3.Error, OSError):
                 raise
@@ -201,7 +209,7 @@ class Gatherer:
                 continue
             saved = tuple(key for key in matching if isinstance(key, int))
             if reason is not None or saved:
-                news.append(FoundNews(came.seq, came.rowid, reason, saved))
+                news.append(FoundNews(came.seq, came.rowid, reason, saved, covered))
             for key, confirmed in matching.items():
                 if isinstance(key, Watcher) and (held := get_row(db, came.rowid)) is not None:
                     told.append((key, _match(db, held, view, holders, confirmed=confirmed)))
@@ -272,7 +280,11 @@ class Gatherer:
             held = get_row(db, came.rowid)
             return held is not None and self._may_know(db, held)
 
-        return reason_for(arrival, may_know)
+        reason = reason_for(arrival, may_know)
+        # The reply that accepts a change tells of its version too. The two arrive in any order.
+        if reason is Reason.VERSION and near and (version := get_row(db, came.rowid)) is not None:
+            return None if is_accepted_change(db, version, view.me, now=self._env.now()) else reason
+        return reason
 
 
 def _question(saved: SavedWatch) -> Question:

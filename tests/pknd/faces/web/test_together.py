@@ -53,6 +53,9 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
         assert "<del>230</del><ins>&lt;b&gt;240</ins>" in shown and ">Accept<" in shown
         await anns.send(f"/items/{note}/merge", suggestion=(await seen(ann, note)).comments[0].id)
         await reads(ben, note, changed)
+        await has_states(ben, note, "accepted")
+        told = (await ben.library.news.news(limit=9, bundled=False)).lines
+        assert [one.remark for one in told if one.item.item == note] == ["accepted"]
 
         async def status_of_editor() -> int:
             return (await bens.get(f"/items/{page}/edit"))[0]

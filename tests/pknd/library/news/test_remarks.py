@@ -110,3 +110,18 @@ async def test_of_a_page_with_two_current_versions_the_news_say_so(
         title = f"Tides by {person.name}"
         await reader.takes(person.note(title, kind="page", time=NOW + 1, item=mine.id, replaces=(mine.id,)))
     assert [(line.reason, line.heads) for line in await lines(reader)] == [("version", 2)] * 2
+
+
+@pytest.mark.parametrize("order", [1, -1])
+async def test_an_accepted_change_is_told_once(reader: Reader, anna: Person, order: int) -> None:
+    note = anna.note("Keels")
+    change = reader.record("comment", Comment(note.id, "Of lead"), item=note.id)
+    version = anna.note("Keels of lead", item=note.id, replaces=(note.id,), time=NOW)
+    accepting = Comment(change.id, "Accepted this change.", base=(version.id,), mark="accepted")
+    await reader.takes(note, change)
+    for record in [version, anna.record("comment", accepting, item=note.id, time=NOW)][::order]:
+        await reader.takes(record)
+        told = await lines(reader)
+    assert [line.remark for line in told] == ["accepted"]
+    await reader.takes(anna.note("Keels of iron", item=note.id, replaces=(version.id,), time=NOW))
+    assert [line.reason.value for line in await lines(reader)] == ["comment", "version"]

@@ -57,12 +57,16 @@ _TOLD = (
 
 @value_class
 class FoundNews:
-    """An arrival that is news. Without a `reason` it only matches the numbered `watches`."""
+    """An arrival that is news. Without a `reason` it only matches the numbered `watches`.
+
+    `covered` are the rows of versions that it tells of, and that need no entry of their own.
+    """
 
     seq: int
     rowid: int
     reason: Reason | None
     watches: tuple[int, ...] = ()
+    covered: tuple[int, ...] = ()
 
 
 @value_class
@@ -89,6 +93,10 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         "SELECT number, news.record FROM found JOIN watch ON number = column1"
         " JOIN news ON news.record = column2",
         [(number, one.rowid) for one in found for number in one.watches],
+    )
+    db.executemany(
+        "UPDATE news SET reason = NULL WHERE record = ? AND reason = 'version'",
+        [(row,) for one in found for row in one.covered],
     )
     forget_arrivals(db, upto)
     [count] = db.execute("SELECT count(*) FROM news").fetchone()
