@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Sequence
 from typing import Any
 
@@ -10,7 +11,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail, TextState
-from pkn_protocol.control.pages import CutRequest, MergeRequest
+from pkn_protocol.control.pages import CutRequest, Merged, MergeRequest
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
@@ -80,9 +81,15 @@ async def _drop(request: web.Request) -> web.StreamResponse:
 
 
 async def _merge(request: web.Request) -> web.StreamResponse:
-    """Say which versions there are. Looking at them joins nothing."""
+    """Show the conflicts, or else which versions there are. Looking at them joins nothing."""
     face, ref = request.app[FACE], request.match_info["item"]
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
+    if len(detail.heads) > 1:
+        # Versions that cannot be merged are still listed, and the button says why.
+        with contextlib.suppress(DomainError):
+            tried = await face.services.pages.conflicts(ref, timeout_s=_WAIT_SECONDS)
+            if tried.conflicts:
+                return await _ask(request, detail, tried)
     history, near = await asyncio.gather(face.services.items.history(ref), face.near())
     heads = [
         (one, near.by_id(one.author, one.author_name, claimed=one.author_claimed, own=one.own))
@@ -114,8 +121,15 @@ async def _join(request: web.Request) -> web.StreamResponse:
     if merged.published is not None:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
-    found = choices(merged.text or "")
-    if found is None or "write" in fields:
+    return await _ask(request, detail, merged, in_editor="write" in fields)
+
+
+async def _ask(
+    request: web.Request, detail: ItemDetail, merged: Merged, *, in_editor: bool = False
+) -> web.StreamResponse:
+    """Let the user settle conflicts: by a choice in each place, or in the editor."""
+    face, found = request.app[FACE], choices(merged.text or "")
+    if found is None or in_editor:
         values = {"text": merged.text or "", "merged": " ".join(merged.merged)}
         return face.page(request, "join.html", values=values, **await context_of(face, detail))
     return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)

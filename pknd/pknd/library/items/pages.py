@@ -85,15 +85,7 @@ class Pages:
         if len({named[one].id for one in comments}) == 1 and named[comments[0]].item_id == named[ref].item_id:
             rest = replace(request, others=tuple(one for one in request.others if one not in comments))
             return await self.accepting.accept(comments[0], rest, timeout_s=timeout_s)
-        merging = await store.read(lambda db: plan_merge(db, ref, request.others, me))
-        texts = VersionTexts(self._env, self._items.contents, timeout_s)
-        for one in merging.versions:
-            await texts.need(one)
-        _check_new(merging, texts)
-        merged = tuple(
-            cid_text(one.record.id) + (FIRST_VERSION if one.record.item is None else "")
-            for one in merging.versions
-        )
+        merging, texts, merged = await self._planned(ref, request.others, timeout_s)
         item = cid_text(merging.held.record.item_id)
         text = request.text
         if text is None:
@@ -115,6 +107,12 @@ class Pages:
         return Merged(
             item, merged, published=await self._items.told(made.record, (*notes_on(draft.captured), *notes))
         )
+
+    async def conflicts(self, ref: str, *, timeout_s: float) -> Merged:
+        """Try to merge the current versions of an item, and write nothing."""
+        merging, texts, merged = await self._planned(ref, (), timeout_s)
+        found, item = await self._merged(merging, texts), cid_text(merging.held.record.item_id)
+        return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish a part of an item as one's own, with where it comes from."""
@@ -157,6 +155,21 @@ class Pages:
             tuple(tag for tag in tags[0] if tag not in tags[1]),
             moved_to=paths[1] if paths[0] != paths[1] else None,
         )
+
+    async def _planned(
+        self, ref: str, others: tuple[str, ...], timeout_s: float
+    ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
+        """Find the versions to merge, with their texts and references."""
+        merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._env.keys.author))
+        texts = VersionTexts(self._env, self._items.contents, timeout_s)
+        for one in merging.versions:
+            await texts.need(one)
+        _check_new(merging, texts)
+        merged = tuple(
+            cid_text(one.record.id) + (FIRST_VERSION if one.record.item is None else "")
+            for one in merging.versions
+        )
+        return merging, texts, merged
 
     async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:
         view, ages = self._people.view, {one.record.id: one.record.time for one in merging.known}

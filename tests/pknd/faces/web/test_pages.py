@@ -220,7 +220,7 @@ async def test_looking_at_two_versions_joins_nothing(anna: Inside, browser: Brow
 
 async def test_where_versions_disagree_the_user_chooses(anna: Inside, browser: Browser) -> None:
     item = await two_versions(anna, "# Boxes\n\nA collar.\n\nClean.", "# Boxes\n\nA perch.\n\nClean.")
-    status, page = await browser.send(f"/items/{item}/merge")
+    status, page = await browser.get(f"/items/{item}/merge")
     assert status == 200
     assert "A collar." in page
     assert "A perch." in page
