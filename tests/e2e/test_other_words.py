@@ -2,10 +2,13 @@
 
 import asyncio
 import tarfile
+from itertools import permutations
 
 import pytest
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
@@ -120,6 +123,23 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
         result = await ask(daemon, "zeppelin")
         assert (result.arriving, result.complete) == (True, False)
         assert (await ask(daemon, "receipt")).complete
+
+
+async def test_nothing_found_is_never_complete_between_joining_a_team_and_its_texts(daemon, tmp_path):
+    await daemon.social.circles.new("aero", CircleRequest())
+    # These words fill the sketch, so only the text has the last one.
+    others = " ".join(map("".join, permutations("bcdfghk", 5))) + " "
+    await daemon.library.items.publish(PublishRequest(text=f"# A\n\n{others * 3}zeppelin", audience="aero"))
+    link = (await daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+    async with Inside("Ben", tmp_path).running() as ben:
+
+        async def is_complete_and_found():
+            result = await ask(ben, "zeppelin", scope=Scope.LOCAL)
+            assert result.hits or not result.complete
+            return result.complete and not result.arriving
+
+        await ben.network.joins.join(JoinRequest(link))
+        await until_so("the team's text", is_complete_and_found, True)
 
 
 async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):

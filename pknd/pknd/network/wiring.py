@@ -226,9 +226,9 @@ class NetworkWing:
         await self.reach.network_changed()
 
     async def _records_came(self, taken: Taken) -> None:
+        self.fetcher.records_came(taken.added)
         if await self._social.recovery.arrived(taken.added):
             await self._social.changed.tell()
-        self.fetcher.look_for_work()
         self.mirror.look_for_work()
 
     async def _people_changed(self) -> None:

@@ -103,6 +103,8 @@ class Comparisons:
         self._next_check: int | None = None
         self._stale = 0
         self._behind = 0
+        self.is_owed = True
+        """Whether a comparison with a reason has yet to end. The check of each minute has none."""
         self.want_was_lost = False
         """Whether the peer seems to have missed this side's want. The negotiation resends it."""
         self.results: list[Lacking | Ended] = []
@@ -114,7 +116,7 @@ class Comparisons:
 
     def set_due(self, *, not_before: int = 0) -> None:
         """Compare as soon as possible after `not_before`."""
-        self._due = True
+        self._due = self.is_owed = True
         self._not_before = max(self._not_before, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
@@ -330,6 +332,7 @@ class Comparisons:
             self.set_due(not_before=now + wait)
             return
         self._stale = 0
+        self.is_owed &= self._due or self._begin_with_root or self._own is not None
         self.results.append(result)
 
     def _compute(self, job: _Root | _ForRun, work: Callable[[], Effects | RootsRead]) -> None:

@@ -163,6 +163,11 @@ class SyncNode:
         session = _open(self._sessions, conn)
         return session is not None and session.brings(author)
 
+    def is_catching_up(self, conn: ConnectionId) -> bool:
+        """Tell whether records of the peer may still be missing."""
+        session = _open(self._sessions, conn)
+        return session is not None and session.is_catching_up
+
     def progress(self, conn: ConnectionId | None = None) -> Progress:
         """Return the fetch progress of one connection, or of all."""
         sessions = self._sessions.values() if conn is None else [self._sessions[conn]]

@@ -90,6 +90,11 @@ class Session:
         return self.joined and self._download.is_busy
 
     @property
+    def is_catching_up(self) -> bool:
+        """Whether records of the peer are missing, or may be since wants, circles or keys have changed."""
+        return self._comparisons.is_owed or self._download.is_busy or self._asked > 0
+
+    @property
     def ready(self) -> bool:
         """Whether both sides have sent their wants."""
         return self._agreement.ready

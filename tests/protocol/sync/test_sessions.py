@@ -174,10 +174,10 @@ def test_two_are_in_step_when_what_has_come_is_stored() -> None:
     owner.push(b"1")
     [compare] = [send.message for send in owner.take(e.Send) if isinstance(send.message, m.Compare)]
     owner.hear(m.Same(compare.number))
-    assert owner.take(e.InStep) == []
+    assert owner.take(e.InStep) == [] and owner.node.is_catching_up(1)
     [batch] = owner.take(e.StoreBatch)
     owner.answer(batch, Stored())
-    assert len(owner.take(e.InStep)) == 1
+    assert len(owner.take(e.InStep)) == 1 and not owner.node.is_catching_up(1)
 
 
 def test_the_owner_is_asked_once_to_wake_a_node_at_a_time() -> None:

@@ -49,7 +49,7 @@ class Findings:
 
     `statistics` rank what is found. `sent` is the part of the query that others are asked, with what they are
     told of its words; None: there is none. `understood` has what was made of the typed words.
-    `comments`: those that match, by item. `unread`: the index lacks the words of some texts.
+    `comments`: those that match, by item. `arriving`: the index lacked records or texts that were on their way.
     """
 
     query: Query
@@ -57,7 +57,7 @@ class Findings:
     sent: tuple[Query, Statistics] | None
     wanted: Filter
     understood: Understood
-    unread: bool = False
+    arriving: bool = False
     comments: CommentsFound = field(default_factory=dict)
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)

@@ -145,13 +145,13 @@ class Queries:
             await self._result(request, state, fan, began, last, final=True, complete=complete), final=True
         )
 
-    def _are_records_arriving(self) -> bool:
+    def _are_items_arriving(self) -> bool:
         """Strangers do not count, since they could announce records for ever."""
-        view, progress = self._people.view, self._sync.progress_by_device()
-        return any(
-            progress[device].known > 0 or not peer.in_step.is_set()
-            for device, peer in self._sync.peers().items()
-            if (author := peer.link.peer.author) in view.distances or author in view.writers
+        view = self._people.view
+        return self._fetcher.is_fetching_new or any(
+            self._sync.is_catching_up(link)
+            for link in self._network.links.values()
+            if link.peer.author in view.distances or link.peer.author in view.writers
         )
 
     def _is_in_step(self, device: DeviceId) -> bool:
@@ -163,6 +163,8 @@ class Queries:
         time. It is the final one if this device is `alone` to answer."""
         question, problem = (None, "") if request.words_only else await self._meaning.question(request.query)
         view, withheld, holders = self._people.view, self._fetcher.withheld.records, self._holders()
+        # Before the search, which misses the items that arrive while it runs.
+        arriving = self._are_items_arriving()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
@@ -175,6 +177,7 @@ class Queries:
             found = self._begun(db, index, request, view, withheld)
             found.text_of, found.variants = text_of, variants
             found.question, found.meaning_problem = question, problem
+            found.arriving = arriving or has_unread(db)
             self._find(db, index, found, view, withheld, limit)
             if len(found.held) > _FEW_MATCHES or not suffices(found, groups := found.groups(view, request)):
                 return found, None
@@ -272,7 +275,7 @@ class Queries:
         left_out = self._strangers.left_out(db, view.distances, withheld)
         statistics = statistics_of(db, query, index, left_out)
         sent = sent_part(query, told_statistics(db, query, index, left_out))
-        return Findings(query, statistics, sent, wanted, understood, has_unread(db))
+        return Findings(query, statistics, sent, wanted, understood)
 
     def _candidates(self, state: Findings, request: QueryRequest) -> list[PeerCandidate]:
         view, scope = self._people.view, request.scope
@@ -375,10 +378,9 @@ class Queries:
             groups = await found.grouped(view, request)
             presenter = Presenter(request, found, view, self._holders(), fan.sources)
             shown = await self._env.store.read(lambda db: presenter.shown(db, groups, final=final))
-        arriving = found.unread or self._fetcher.is_fetching_new or self._are_records_arriving()
         return QueryResult(
             query=request.query,
-            complete=complete and (bool(shown.hits) or not arriving),
+            complete=complete and (bool(shown.hits) or not found.arriving),
             peers_known=len(self._network.links),
             peers_asked=fan.asked,
             peers_answered=fan.answers,
@@ -387,7 +389,7 @@ class Queries:
             hint=hint_for(found.query, found=bool(shown.hits)),
             did_you_mean=shown.meant,
             corrected=found.understood.corrected,
-            arriving=arriving,
+            arriving=found.arriving,
             meaning_problem=found.meaning_problem,
             meaning_may_help=final
             and self._meaning.is_off

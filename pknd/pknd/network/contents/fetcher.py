@@ -131,12 +131,25 @@ class Fetcher:
         self._wake = Wakeup()
         self._news = 0
         """Calls of `look_for_work`."""
-        self.is_fetching_new = False
-        """The background fetch is at contents that it has not tried before."""
+        self._last_arrival = self._last_listing = 0
+        """Values of `_news` when records of near people arrived, and when missing contents were listed."""
+        self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
 
     def _links(self) -> Sequence[PeerLink]:
         return list(self._network.links.values())
+
+    @property
+    def is_fetching_new(self) -> bool:
+        """Whether the background fetch is at contents that it has not tried before, or may soon be."""
+        return self._is_at_new or (self._last_arrival > self._last_listing and bool(self._network.links))
+
+    def records_came(self, records: Sequence[Record]) -> None:
+        """Look for the texts of received records."""
+        self.look_for_work()
+        view = self._people.view
+        if any(one.author in view.distances or one.author in view.writers for one in records):
+            self._last_arrival = self._news
 
     def look_for_work(self) -> None:
         """Look for missing texts again: new summaries are here, or a new peer is connected."""
@@ -157,7 +170,7 @@ class Fetcher:
             try:
                 tried = await self._background(before) if self._links() else set()
             finally:
-                self.is_fetching_new = False
+                self._is_at_new = False
             if tried - before:
                 pause = FIRST_RETRY_S
             else:
@@ -284,9 +297,9 @@ class Fetcher:
             listed = await self._env.store.read(
                 partial(_wanted_unasked, me=view.me, near=near, closest=closest, without=without)
             )
+            self._last_listing, self._is_at_new = news, any(cid not in before for _, cid in listed)
             if not listed:
                 return tried
-            self.is_fetching_new = any(cid not in before for _, cid in listed)
             async with aclosing(self._fetch_listed(listed)) as steps:
                 async for done in steps:
                     tried.update(done)

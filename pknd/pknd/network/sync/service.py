@@ -157,6 +157,11 @@ class Sync:
         """The connections that are kept in step now."""
         return {peer.link.peer.device: peer for peer in self._served.values()}
 
+    def is_catching_up(self, link: PeerLink) -> bool:
+        """Tell whether records of a connected peer may still be missing."""
+        peer = self._by_link.get(link)
+        return peer is None or not peer.started.is_set() or self._node.is_catching_up(peer.conn)
+
     def progress(self) -> Progress:
         """How many of the records that were found to be lacking have come."""
         return self._node.progress()
