@@ -175,7 +175,8 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
     await published(anna, VACATION)
     await anna.config.set("meaning", "english")
     await until_embedded(anna, 1)
-    monkeypatch.setattr("pknd.library.search.meaning.session._QUESTION_SECONDS", 0.02)
+    patience = "pknd.library.search.meaning.model._ANSWER_SECONDS"
+    monkeypatch.setattr(patience, 0.02)
     [worker] = workers()
     worker.suspend()
     try:
@@ -184,10 +185,13 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
             for _ in range(33):
                 result = await ask(anna, "paid leave")
                 assert result.hits and "did not answer in time" in result.meaning_problem
+                # A later question that waited would miss the deadline.
+                monkeypatch.setattr(patience, 60)
             await published(anna, BREAD)
     finally:
         worker.resume()
     await until_embedded(anna, 2)
+    assert await found(anna, DAYS_OFF) == ["Vacation"]
 
 
 @needs_model

@@ -41,6 +41,7 @@ class Embedder:
 
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self.vocabulary = 0
+        self._last_replier: int | None = None
         self.worker = Worker(
             "pknd.formats.embedding.process",
             str(folder),
@@ -50,11 +51,18 @@ class Embedder:
             environment=_ENVIRONMENT,
         )
 
+    @property
+    def is_loaded(self) -> bool:
+        """Whether the running process has replied before."""
+        return (pid := self.worker.pid) is not None and pid == self._last_replier
+
     def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
         """Embed texts, each a title followed by sentences, or raise `ModelError`."""
         request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
         try:
-            return self._decoded(self.worker.ask(request, _fail), texts)
+            reply = self.worker.ask(request, _fail)
+            self._last_replier = self.worker.pid
+            return self._decoded(reply, texts)
         except WorkerFailed as error:
             raise ModelError(f"the model's process failed ({error})") from error
         except ValueError as error:

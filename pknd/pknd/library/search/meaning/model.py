@@ -6,7 +6,8 @@ import asyncio
 import hashlib
 import sqlite3
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -16,6 +17,10 @@ from pknd.formats.embedding.embedder import Embedded, Embedder
 from pknd.library.search.meaning.ranking import Calibration, Question
 from pknd.library.search.meaning.vectors import VectorIndex, unit
 
+LOAD_SECONDS = 10.0
+"""A question waits so long for a model that loads: enough for a large one on a slow disk."""
+_ANSWER_SECONDS = 3.0
+"""And so long for a loaded one, which may first finish a request of the indexer."""
 _DECOYS = 32
 _UNRELATED = (
     "The soup needs more salt and a little pepper.",
@@ -36,6 +41,8 @@ class Model:
         # Requests take turns, so a question waits for one request of the indexer at most. In the shared
         # threads, requests to a stalled process would hold up the whole daemon.
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
+        self._backlog: Future[None] | None = None
+        """Done when the requests have ended that made a question wait in vain."""
         self.index: VectorIndex
         self._calibration: Calibration
 
@@ -54,8 +61,21 @@ class Model:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def question(self, text: str) -> Question:
-        [found] = await self.embed([["", text]])
-        return Question(text, found.vector, self.index, self._calibration)
+        """Embed a question. Raises TimeoutError, and from then on at once until the process works again."""
+        if self._backlog is not None and not self._backlog.done():
+            raise TimeoutError
+        answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, [["", text]]))
+        try:
+            await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
+            if not self._embedder.is_loaded:
+                await asyncio.wait([answer], timeout=LOAD_SECONDS - _ANSWER_SECONDS)
+            if not answer.done():
+                with suppress(RuntimeError):  # the model was closed meanwhile
+                    self._backlog = self._thread.submit(lambda: None)
+                raise TimeoutError
+        finally:
+            answer.cancel()
+        return Question(text, answer.result()[0].vector, self.index, self._calibration)
 
     def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
         """Make a question of a document's vectors, which needs no process."""

@@ -13,13 +13,11 @@ from pknd.base.wakeup import Wakeup
 from pknd.formats.embedding.embedder import Download
 from pknd.formats.embedding.models import PUBLISHED, ModelError, fingerprint
 from pknd.library.search.meaning.indexer import embed_some
-from pknd.library.search.meaning.model import Model
+from pknd.library.search.meaning.model import LOAD_SECONDS, Model
 from pknd.library.search.meaning.ranking import Question
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
 
-_QUESTION_SECONDS = 10.0
-"""Enough to load a large model from a slow disk."""
 _FIRST_PAUSE_SECONDS, _LAST_PAUSE_SECONDS = 10.0, 24 * 3600.0
 """Pauses after failures grow fourfold, since each try may download the whole model."""
 _ROOM_SECONDS = 60.0
@@ -64,12 +62,12 @@ class Session:
     async def question(self, text: str) -> Question | str:
         """Embed a question, or say why that is not possible."""
         try:
-            async with asyncio.timeout(_QUESTION_SECONDS):
-                if await self._is_back_soon():
+            if await self._is_back_soon():
+                async with asyncio.timeout(LOAD_SECONDS):
                     await self._settled.wait()
-                if self.model is None:
-                    return self.problem or "the model is not ready yet"
-                return await self.model.question(text)
+            if self.model is None:
+                return self.problem or "the model is not ready yet"
+            return await self.model.question(text)
         except TimeoutError:
             self._settled.set()
             return "the model did not answer in time"
