@@ -238,6 +238,7 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         "title": item.title,
         "by": item.author_name,
         "by_user": item.trust is Trust.SELF,
+        **({"begun_by": item.begun_by.author_name} if item.begun_by else {}),
         "kind": item.kind,
         "tags": item.tags,
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,

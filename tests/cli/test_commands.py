@@ -26,7 +26,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Announcement, Peers, People, Trust
 from pkn_protocol.control.query import FoundComment, Mark, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.status import LogEntry, LogLevel, RecoveryWords, Setting, Settings, SettingSource
-from pkn_protocol.control.summaries import ItemList
+from pkn_protocol.control.summaries import Contributor, ItemList
 from pkn_protocol.control.work import (
     BadThing,
     FailedFile,
@@ -204,6 +204,14 @@ def test_the_best_comment_that_matches_is_shown_below_its_item(run: Run, daemon:
     daemon.stream("POST", "/v1/query", _result(replace(HIT, remarks=comments)))
     shown = run("query", "drag").stdout
     assert shown.endswith("turbulent.\n    └ Ada: **Drag** falls.\n")
+
+
+def test_the_first_writer_stands_before_the_last_editor(run: Run, daemon: FakeDaemon) -> None:
+    first = Contributor(HIT.author, "Wanda", False)
+    daemon.stream("POST", "/v1/query", _result(replace(HIT, begun_by=first)))
+    daemon.on("GET", "/v1/items/x", replace(DETAIL, begun_by=first))
+    for words in (("query", "drag"), ("show", "x")):
+        assert "Wanda, changed by ~Bea (claimed)" in run(*words).stdout
 
 
 def test_explain_shows_the_factors(run: Run, daemon: FakeDaemon) -> None:

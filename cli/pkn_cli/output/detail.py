@@ -7,7 +7,14 @@ from collections.abc import Iterator
 from pkn_cli.output.amounts import ago, count, date, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
-from pkn_cli.output.references import item_ref, key_ref, name_of, place_of_item, version_ref
+from pkn_cli.output.references import (
+    after_first_writer,
+    item_ref,
+    key_ref,
+    name_of,
+    place_of_item,
+    version_ref,
+)
 from pkn_cli.output.surroundings import near_fields, record_fields, whereabouts
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, columns, dim, display_width
@@ -70,7 +77,8 @@ def _about(item: ItemDetail) -> Iterator[str]:
     own = item.trust is Trust.SELF
     parts = [
         reference,
-        name_of(item, own=own) + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
+        after_first_writer(item.begun_by, name_of(item, own=own))
+        + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
         "" if own else place_of_item(item.trust, item.distance, item.audience)[0],
         ago(item.time) if item.dated is None else date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",

@@ -9,7 +9,7 @@ import click
 
 from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import author_of, ref_of, title_of
+from pkn_cli.output.items import ref_of, title_of, writers_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
 from pkn_cli.output.verdicts import verdict_words
@@ -57,7 +57,7 @@ def _comment_lines(comment: FoundComment) -> list[str]:
 
 
 def _about(hit: Hit) -> list[str]:
-    parts = [author_of(hit), *place_of_item(hit.trust, hit.distance, hit.audience)]
+    parts = [writers_of(hit), *place_of_item(hit.trust, hit.distance, hit.audience)]
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age(hit.time))

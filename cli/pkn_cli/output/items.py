@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.references import author_name, item_ref
+from pkn_cli.output.references import after_first_writer, author_name, item_ref
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -16,6 +16,11 @@ def author_of(item: ItemSummary) -> str:
     return author_name(
         item.author, item.author_name, claimed=item.author_claimed, own=item.trust is Trust.SELF
     )
+
+
+def writers_of(item: ItemSummary) -> str:
+    """Name the first writer, and then the last editor if that is another person."""
+    return after_first_writer(item.begun_by, author_of(item))
 
 
 def ref_of(item: ItemSummary) -> str:
@@ -41,7 +46,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
                 ref_of(item),
                 item.kind,
                 "".join(f"[{harmless(one.mark)}] " for one in item.verdicts[:1]) + title_of(item.title),
-                author_of(item),
+                writers_of(item),
                 age(item.time),
                 size(item.size) if item.size else "",
                 item.audience,

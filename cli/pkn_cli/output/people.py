@@ -44,9 +44,11 @@ def trust_line(person: Person) -> str:
 
 
 def standing(person: Person | Peer) -> str:
-    """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2` or `stranger`."""
+    """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero` or `stranger`."""
     if person.trust is Trust.TRUSTED:
         return "trusted"
+    if person.former_circles and person.trust is Trust.NONE and not (person.circles or person.distance):
+        return f"formerly in {harmless(', '.join(person.former_circles))}"
     return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
 
 

@@ -8,6 +8,7 @@ from typing import Protocol
 from pkn_cli.output.foreign import harmless
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
+from pkn_protocol.control.summaries import Contributor
 from pkn_system import system
 
 _ITEM = "bafyrei"
@@ -87,6 +88,11 @@ class Authored(Protocol):
 def name_of(what: Authored, *, own: bool) -> str:
     """Name the author of an item or a remark."""
     return author_name(what.author, what.author_name, claimed=what.author_claimed, own=own)
+
+
+def after_first_writer(first: Contributor | None, editor: str) -> str:
+    """Put the first writer of an item, if it has another, before the name of its last editor."""
+    return editor if first is None else f"{name_of(first, own=first.own)}, changed by {editor}"
 
 
 def person_name(petname: str | None, name: str | None) -> str:

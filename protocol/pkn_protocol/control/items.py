@@ -9,6 +9,7 @@ from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.summaries import Contributor as Contributor
 from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.control.work import AttachmentOutcome, FormerReader, Work
@@ -130,14 +131,6 @@ class TextState(StrEnum):
     CUT = "cut"
     NONE = "none"
     UNREACHABLE = "unreachable"
-
-
-@dataclass(frozen=True, slots=True)
-class Contributor:
-    author: str
-    author_name: str
-    author_claimed: bool
-    own: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -329,6 +322,8 @@ class ItemDetail:
     """The marks on this very text, newest first."""
     waiting: WaitingEdits | None = None
     """The user's next edit goes on from this."""
+    begun_by: Contributor | None = None
+    """The item's first writer, if `author` is a later editor."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -42,7 +42,8 @@ class Peer:
     `name` is claimed by the other side, `petname` ours. `last_seen` in ms since the epoch. `items` counts
     the author's items held here; bytes are those of this daemon's run. `problem` says why the last try
     failed; `fetching` how far it is with what is lacking here and held there. `way` is `direct` or `relayed`
-    while it is connected; `through` names the friend who relays. `circles` as in `Person`.
+    while it is connected; `through` names the friend who relays. `items`, `circles` and `former_circles` are
+    as in `Person`.
     """
 
     device: str
@@ -65,6 +66,7 @@ class Peer:
     way: str | None = None
     through: str | None = None
     circles: tuple[str, ...] = ()
+    former_circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +98,8 @@ class Person:
     in the answer to an act alone: we vouched until then, and it ended that too. `granted`: they let the user
     read what they publish to trusted people, at one time at least.
     `circles` names the circles that they share with the user, and `member_name` is their name there.
+    `former_circles` names the user's circles that they are no longer in. `items` counts those that they
+    began, without attachments.
     """
 
     id: str
@@ -115,6 +119,7 @@ class Person:
     granted: bool = False
     circles: tuple[str, ...] = ()
     member_name: str | None = None
+    former_circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

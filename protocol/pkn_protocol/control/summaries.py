@@ -14,13 +14,21 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 @dataclass(frozen=True, slots=True)
+class Contributor:
+    author: str
+    author_name: str
+    author_claimed: bool
+    own: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class ItemSummary:
     """One item as lists show it: what its current record says, and where it stands with us.
 
     `author_name` is the petname where there is one, else the claimed name, and then `author_claimed` is
     true. `sources` are the devices known to hold the content. `verified`: the record's signature was
     checked, and the passage (if any) against the content's digest. `doubted`: the author's sketches are not
-    believed (see `Person`).
+    believed (see `Person`). `begun_by` is the item's first writer, if `author` is a later editor.
     """
 
     id: str
@@ -44,6 +52,7 @@ class ItemSummary:
     verified: bool
     doubted: bool
     verdicts: tuple[Verdict, ...] = field(default=(), kw_only=True)
+    begun_by: Contributor | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

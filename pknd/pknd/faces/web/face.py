@@ -96,9 +96,19 @@ class Near:
             trust=item.trust,
             distance=item.distance,
             circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
+            former_circles=() if person is None else person.former_circles,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
         has_left = item.distance == 1 and person is not None and _is_stranger(person)
+        return former_member(by, item.audience) if has_left else by
+
+    def writer(self, item: ItemSummary) -> Speaker:
+        """The first writer of an item."""
+        if (first := item.begun_by) is None:
+            return self.speaker(item)
+        by = self.by_id(first.author, first.author_name, claimed=first.author_claimed, own=first.own)
+        person = self._by_id.get(first.author)
+        has_left = person is not None and _is_stranger(person) and item.audience in person.former_circles
         return former_member(by, item.audience) if has_left else by
 
     def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:

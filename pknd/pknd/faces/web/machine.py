@@ -52,6 +52,7 @@ async def _show(
                 trust=peer.trust,
                 distance=peer.distance,
                 circles=peer.circles,
+                former_circles=peer.former_circles,
                 via=near.via(peer.author) if peer.author and peer.distance not in (None, 0, 1) else None,
             ),
         )

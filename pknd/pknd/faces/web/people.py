@@ -41,7 +41,7 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
         one for one in near.people if one.distance is not None or one.circles or one.trust is Trust.BLOCKED
     ]
     strangers = [one for one in near.people if one not in known and (one.items or one.online)]
-    strangers.sort(key=lambda one: (not one.online, -one.items))
+    strangers.sort(key=lambda one: (not one.former_circles, not one.online, -one.items))
     shown = [*known, *strangers[:_MOST_STRANGERS]]
     tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
     people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]

@@ -63,6 +63,7 @@ def speaker(
     distance: int | None,
     via: str | None = None,
     circles: tuple[str, ...] = (),
+    former_circles: tuple[str, ...] = (),
 ) -> Speaker:
     """Place a person by their distance; `via` names who vouches for them."""
     if trust is Trust.SELF:
@@ -75,7 +76,8 @@ def speaker(
         return Speaker(author, f"“{name}”" if claimed else name, 1, f"in {', '.join(circles)}")
     if distance is not None:
         return Speaker(author, name, 2, f"through {via}" if via else "near")
-    return Speaker(author, f"“{name}”" if claimed else name, STRANGER, "a stranger")
+    note = f"formerly in {', '.join(former_circles)}" if former_circles else "a stranger"
+    return Speaker(author, f"“{name}”" if claimed else name, STRANGER, note)
 
 
 def speaker_of(person: Person, via: str | None = None) -> Speaker:
@@ -90,6 +92,7 @@ def speaker_of(person: Person, via: str | None = None) -> Speaker:
         distance=person.distance,
         via=via,
         circles=person.circles,
+        former_circles=person.former_circles,
     )
 
 

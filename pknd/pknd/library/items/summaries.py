@@ -5,9 +5,9 @@ from __future__ import annotations
 import sqlite3
 from typing import Any
 
-from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.excerpts import shown_excerpt
 from pknd.library.authoring.verdicts import verdicts_on
@@ -17,6 +17,7 @@ from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.owners import owner_of
 
 
 @value_class
@@ -68,7 +69,15 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         verified=True,
         doubted=record.author in view.doubted,
         verdicts=verdicts_on(db, held, view),
+        begun_by=_first_writer(db, record, view),
     )
+
+
+def _first_writer(db: sqlite3.Connection, record: Record, view: PeopleView) -> Contributor | None:
+    owner = None if record.id == record.item_id else owner_of(db, record.item_id)
+    if owner is None or owner == record.author:
+        return None
+    return Contributor(did_key(owner), *view.name(owner), own=owner == view.me)
 
 
 def fields_of(summary: ItemSummary) -> dict[str, Any]:

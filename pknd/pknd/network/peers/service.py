@@ -30,7 +30,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import items_by_author
+from pknd.storage.store.records.places import notes_by_author
 from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import PeerRow, left, met, peers
 from pknd.storage.store.social.people import devices_of
@@ -200,7 +200,7 @@ class PeerDirectory:
     def _all(
         self, db: sqlite3.Connection, view: PeopleView, progress: Mapping[DeviceId, Progress]
     ) -> tuple[Peer, ...]:
-        counts = items_by_author(db)
+        counts = notes_by_author(db)
         rows = {row.device: row for row in peers(db)}
         links = self._network.links
         names = device_names(db)
@@ -239,6 +239,7 @@ class PeerDirectory:
             trust=trust,
             distance=None if author is None else view.distances.get(author),
             circles=view.circles_with(author),
+            former_circles=view.circles_left_by(author),
             state=PeerState.ONLINE if link is not None else PeerState.OFFLINE,
             found=Found(found),
             addresses=addresses,

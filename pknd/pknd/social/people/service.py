@@ -359,6 +359,7 @@ def _person(
         trust=view.trust(author),
         distance=view.distances.get(author),
         circles=view.circles_with(author),
+        former_circles=view.circles_left_by(author),
         member_name=view.member_names.shown.get(author),
         fingerprint=fingerprint(author),
         items=items,

@@ -133,6 +133,10 @@ class PeopleView:
             return ()
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.people))
 
+    def circles_left_by(self, author: AuthorId | None) -> tuple[str, ...]:
+        """Name the user's circles that another person is no longer in."""
+        return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.former))
+
     @cached_property
     def companions(self) -> frozenset[AuthorId]:
         """The people who are in a circle with the user, and not within the horizon."""

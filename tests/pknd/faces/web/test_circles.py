@@ -6,7 +6,9 @@ from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
+from tests.support.authoring import reaches
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, published
 from tests.support.people import Person
@@ -65,7 +67,12 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         assert "joined the circle <bdi>aero" in (await browser.get("/"))[1]
         _, page = await browser.send("/circles/add", name="aero", person="Bruno", called="Bruno B")
         assert "Bruno B</a>" in page
+        await reaches(
+            anna.daemon, await b.library.items.publish(PublishRequest(text="Glue", audience="aero"))
+        )
         assert "no longer works" in (await browser.send("/circles/remove", name="aero", person="Bruno B"))[1]
+        _, page = await browser.get("/people")
+        assert "formerly in aero" in page and "a stranger" not in page
 
         await b.social.circles.new("sales", CircleRequest())
         link = await b.network.invitations.invite(InviteRequest(circle="sales"))
