@@ -6,7 +6,7 @@ import click
 
 from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import author_of, ref_of, title_of
+from pkn_cli.output.items import author_of, ref_of, title_of, writers_of
 from pkn_cli.output.references import author_name, chosen_readers, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
@@ -39,7 +39,7 @@ def print_news(line: NewsLine, number: str = "") -> None:
     `number` begins the line, and ends with spaces.
     """
     title = title_of(line.item.title)
-    said = line.quote
+    said = line.plain_quote or line.quote
     if said and not _is_rated(line):
         title = f"{clip(title, _COMMENTED_TITLE)}: {clip(title_of(said), _COMMENT)}"
     _print(
@@ -94,10 +94,8 @@ def _who(line: NewsLine) -> str:
 def _about(line: NewsLine) -> list[str]:
     said = line.comment or line.shared
     facts = [line.item.kind, age(line.item.time if said is None else said.time)]
-    if line.shared is not None:
-        facts.append(f"by {author_of(line.item)}")
-    if line.reason is NewsReason.MATCH and line.count > 1:
-        facts.append(f"by {author_of(line.item)}")
+    if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
+        facts.append(f"by {writers_of(line.item)}")
     if line.watches and line.reason is not NewsReason.MATCH:
         facts.append(f"matches {', '.join(line.watches)}")
     if line.reason is NewsReason.VERSION and line.heads > 1:

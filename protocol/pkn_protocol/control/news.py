@@ -60,7 +60,8 @@ class NewsLine:
 
     Further remarks are suggestion, edit (one that needs no yes), accepted, declined, still-true, out-of-date
     and solved. `mention`: the comment, or else this version, names the user. `personal`: the inbox counts
-    the line. In the history, `seen` is when it was read.
+    the line. In the history, `seen` is when it was read. `plain_quote` has the remark's own words without
+    the marks of Markdown.
     """
 
     reason: NewsReason
@@ -77,6 +78,7 @@ class NewsLine:
     mention: bool = False
     personal: bool = False
     seen: int | None = None
+    plain_quote: str = ""
 
     @property
     def quote(self) -> str:

@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-import re
-
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.values import value_class
-
-_LINK = re.compile(r"`[^`]*`|!?\[\[(?:[^\[\]|]*\|)?([^\[\]]+)\]\]|\[([^\[\]]+)\]\(pkn:[a-z2-7]*\)?")
-"""A link to an item, with its words. Code matches too, so that it stays as it is."""
 
 
 @value_class
@@ -22,7 +17,7 @@ class Entry:
 
 def entry(line: NewsLine) -> Entry:
     address, said = f"/items/{line.item.item}", line.comment
-    quote = "" if line.remark == "rating" else _LINK.sub(lambda one: one[1] or one[2] or one[0], line.quote)
+    quote = "" if line.remark == "rating" else line.plain_quote
     is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
     return Entry(_act(line), f"{address}#c-{said.id}" if said and is_in_thread else address, quote)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
+from dataclasses import replace
 from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
@@ -26,6 +27,7 @@ from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, 
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
+from pknd.formats.capture.marks import plain_markdown
 from pknd.library.authoring.joined import join
 from pknd.library.items.summaries import Holders, summary_of
 from pknd.library.news.addressed import mentions
@@ -327,7 +329,7 @@ def _line(
         # Versions arrive in any order, and the later ones only repeat the mention.
         writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
         held = next((v for v in heads if v.record.author == writer.record.author), writer)
-    return NewsLine(
+    line = NewsLine(
         reason,
         summary_of(db, held, view, holders),
         count,
@@ -343,6 +345,7 @@ def _line(
         personal=one.piece.reason in PERSONAL,
         seen=one.seen,
     )
+    return replace(line, plain_quote=plain_markdown(line.quote).strip())
 
 
 def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:

@@ -24,6 +24,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
+from pknd.formats.capture.marks import plain_markdown
 from pknd.library.items.remarks import comments_of
 from pknd.library.search.local import LocalHit, phrase_verdict, rank_of
 from pknd.library.search.ratings import Ratings
@@ -214,7 +215,10 @@ def shown_comments(
     shown = []
     for comment in best:
         for one in comments_of(db, [comment], view, versions=about):
-            passage = best_passage(one.text, lang, query, statistics.weights())
+            passage = best_passage(plain_markdown(one.text), lang, query, statistics.weights())
+            # The word may stand in the target of a link alone.
+            if passage is None or not passage.marks:
+                passage = best_passage(one.text, lang, query, statistics.weights())
             values = {field.name: getattr(one, field.name) for field in fields(one)}
             marks = () if passage is None else tuple(Mark(*mark) for mark in passage.marks)
             text = "" if passage is None else passage.text

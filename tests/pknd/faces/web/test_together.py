@@ -13,7 +13,7 @@ from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, has_states, reads, seen
 from tests.support.folders import write
 from tests.support.inside import until_so
-from tests.support.page import browser_of
+from tests.support.page import Browser, browser_of
 
 
 async def arrived(daemon: Daemon, title: str) -> str:
@@ -27,6 +27,10 @@ async def arrived(daemon: Daemon, title: str) -> str:
 
     await until_so(title, count, 1)
     return (await ids())[0]
+
+
+async def words(browser: Browser, address: str) -> str:
+    return " ".join(re.sub("<[^<>]*>", "", (await browser.get(address))[1]).split())
 
 
 async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: Path) -> None:
@@ -111,9 +115,13 @@ async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_i
         await bens.send(f"/items/{page}/edit", title="List", text="- milk", base=page)
         _, people = await bens.get("/people")
         assert f'has written <a href="/people/{did_key(ann.social.people.view.me)}">2 notes' in people
+        assert [one.items for one in (await ben.network.directory.peers()).peers] == [2]
+        assert "Ann trusted List" in (found := await words(bens, "/search?q=milk&only=here"))
+        assert "changed by you" in found
+        assert "By Ann; last changed by you" in await words(bens, f"/items/{page}")
 
 
-async def test_the_inbox_quotes_links_by_their_words(tmp_path: Path) -> None:
+async def test_the_inbox_and_results_quote_links_by_their_words(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
         await anns.send("/write", title="Rye", text=TEXT, to="trusted")
         note = await arrived(ben, "Rye")
@@ -121,9 +129,10 @@ async def test_the_inbox_quotes_links_by_their_words(tmp_path: Path) -> None:
         await bens.send(f"/items/{note}/comments", text=said)
 
         async def is_quoted() -> bool:
-            return "See Rye, the bread and this, not `[[code]]`" in (await anns.get("/inbox"))[1]
+            return "See Rye, the bread and this, not [[code]]" in (await anns.get("/inbox"))[1]
 
         await until_so("the quotation", is_quoted, True)
+        assert "See Rye, the bread and this" in await words(anns, "/search?q=bread&only=here")
 
 
 async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: Path) -> None:
