@@ -49,7 +49,7 @@ class Findings:
 
     `statistics` rank what is found. `sent` is the part of the query that others are asked, with what they are
     told of its words; None: there is none. `understood` has what was made of the typed words.
-    `comments`: those that match, by item. `arriving`: the index lacked records or texts that were on their way.
+    `comments`: those that match, by item. `arriving`: the index lacked items that were on their way.
     """
 
     query: Query
