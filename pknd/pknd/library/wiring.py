@@ -17,6 +17,7 @@ from pknd.library.authoring.web_pages import PageFetcher
 from pknd.library.items.collections import Collections
 from pknd.library.items.media import Media
 from pknd.library.items.pages import Pages
+from pknd.library.items.repeated_moves import RepeatedMoves
 from pknd.library.items.service import Items
 from pknd.library.items.summaries import online_holders
 from pknd.library.news.gatherer import Gatherer
@@ -94,6 +95,8 @@ class LibraryWing:
         self.pages = Pages(env, config, people, publisher, items)
         network.records_came.add(lambda taken: self.pages.accepting.arrived(taken.cited))
         social.changed.add(self.pages.accepting.look_for_work)
+        repeated = RepeatedMoves(env, self.pages.readers)
+        network.records_came.add(lambda taken: repeated.arrived(taken.cited))
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
         # It is news that somebody joined by an invitation, or joined or left a circle.
@@ -103,6 +106,7 @@ class LibraryWing:
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
             "edits": lambda: self.pages.accepting.run(lambda: sync.progress().known > 0),
+            "moves": repeated.run,
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,

@@ -45,7 +45,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
-from pknd.storage.store.records.moves import moved_to, return_files
+from pknd.storage.store.records.moves import MOVED, is_private_now, moved_to, return_files
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
@@ -147,8 +147,9 @@ class Retracting:
         for attachment in attachments:
             followed.append(await self._follow(attachment))
             yield Progress(0, len(planned), attachment.item.title)
+        retract = partial(self._retract, moved=request.moved)
         for at in range(0, len(planned), _AT_ONCE):
-            done += await asyncio.gather(*map(self._retract, planned[at : at + _AT_ONCE]))
+            done += await asyncio.gather(*map(retract, planned[at : at + _AT_ONCE]))
             yield Progress(len(done), len(planned), done[-1].title)
         if done:
             await self._env.store.erase_traces()
@@ -228,7 +229,7 @@ class Retracting:
         reason = "it may be an item of its own" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
-    async def _retract(self, one: _Planned) -> RetractedItem:
+    async def _retract(self, one: _Planned, *, moved: bool = False) -> RetractedItem:
         texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=one.item))
 
         def remember(db: sqlite3.Connection) -> None:
@@ -245,8 +246,14 @@ class Retracting:
             return RetractedItem(
                 cid_text(one.item), one.title, self._readers(one), 0, cid_text(made.record.id), archived=True
             )
+        is_kept = moved and await self._env.store.read(lambda db: is_private_now(db, one.item))
         record, outcome = await self._publisher.write_record(
-            "retraction", Retraction(), audience=one.audience, item=one.item, along=remember
+            "retraction",
+            Retraction(),
+            audience=one.audience,
+            item=one.item,
+            along=remember,
+            extra={MOVED: True} if is_kept else None,
         )
         return RetractedItem(
             cid_text(one.item), one.title, self._readers(one), outcome.removed, cid_text(record.id)

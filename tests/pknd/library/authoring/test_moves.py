@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -16,16 +18,20 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest, RetractSummary
-from pkn_protocol.records.ids import parse_cid, short_id
+from pkn_protocol.records.ids import did_key, parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.markdown import capture_markdown
 from pknd.library.authoring.publisher import Draft
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import open_home
 from pknd.storage.store.records.lookup import get
 from tests.support.authoring import friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.moves import PICTURE, imported, lists, move, write
 from tests.support.page import Browser, anna, browser
+from tests.support.people import Person
 from tests.support.sharing import key
 
 __all__ = ["anna", "browser"]
@@ -181,6 +187,48 @@ async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_pat
             await lists(ann, f"A:{now}", *(["History of A:private"] if now == "private" else []))
             done = await imported(ann, tmp_path / "notes", None, a_md=f"# A\n\nFor {now}.")
             assert (done.by_audience, (await seen(ann, "A")).versions) == ({now: 1}, 2)
+
+
+@pytest.mark.parametrize("audience", ["trusted", "public"])
+async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retracted(
+    tmp_path: Path, audience: str
+) -> None:
+    anna, backup = Inside("Ann", tmp_path), tmp_path / "backup"
+    home, now = open_home(anna.folder), anna.now()
+    async with Inside("Ben", tmp_path).running() as ben:
+        async with anna.running() as ann:
+            for one, other in ((ann, ben), (ben, ann)):
+                await one.social.people.trust(key(other), petname=None)
+            await ann.network.channel.dial("127.0.0.1", ben.network.channel.port)
+            await imported(ann, tmp_path / "notes", audience, one_md="# One\n\n![](a.svg) qq", a_svg=PICTURE)
+            old, gone = await seen(ann, "One"), await write(ann, "# Gone\n\nA mistake", audience)
+            await ann.library.remarks.comment(old.id, CommentRequest("Too early"))
+            await lists(ben, *(f"{title}:{audience}" for title in ("One", "a.svg", "Gone")))
+            await asyncio.to_thread(
+                make_backup,
+                home,
+                backup,
+                with_files=True,
+                now=now,
+                random_bytes=os.urandom,
+                progress=lambda *_: None,
+            )
+            # The retractions are sealed with a key that the backup lacks.
+            cleo = did_key(Person("Cleo").author)
+            await ann.social.people.trust(cleo, petname="Cleo")
+            await ann.social.people.untrust(cleo)
+            await move(ann, old.id, "private")
+            await ann.library.items.retract(gone.id)
+            await lists(ben)
+        restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)
+        async with anna.running() as ann:
+            await ann.network.channel.dial("127.0.0.1", ben.network.channel.port)
+            await lists(ann, "One:private", "a.svg:private", "History of One:private")
+            kept = await seen(ann, old.id)
+            [picture] = kept.targets.values()
+            assert "qq" in (kept.text or "") and (await seen(ann, picture)).title == "a.svg"
+            assert "Too early" in ((await seen(ann, "History of One")).text or "")
+            await lists(ben)
 
 
 async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:

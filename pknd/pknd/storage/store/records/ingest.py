@@ -38,6 +38,7 @@ from pknd.storage.store.records.former_members import DELETING_KINDS, is_withhel
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
+from pknd.storage.store.records.lost_moves import is_lost_move
 from pknd.storage.store.records.moves import index_moves
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import place_new_items
@@ -72,9 +73,9 @@ def ingest(
     known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
     if known is not None and (inner is None or known[1] is not None):
         return Outcome(Status.KNOWN, known[1] or known[0])
-    if inner is not None and is_withheld(db, inner, record.id):
+    if inner is not None and (is_withheld(db, inner, record.id) or is_lost_move(db, inner)):
         inner = replace(inner, understood=False)
-    elif record.kind in DELETING_KINDS and is_withheld(db, record):
+    elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_move(db, record)):
         record = replace(record, understood=False)
     refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
     if refusal is not None:

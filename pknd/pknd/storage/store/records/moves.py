@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.rows import insert_rows
 
 MOVED = "moved"
-"""Field of an item's last version, the notice that it has moved."""
+"""Field of an item's last version, the notice that it has moved. Also of its retraction, if it is private."""
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
@@ -60,6 +60,12 @@ def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
     ).fetchall()
     owner = _owner(db, old) if claims else None
     return [item for item, author in claims if author == owner and has_head(db, item)]
+
+
+def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
+    """Tell whether a private item has taken an item's place."""
+    query = "SELECT 1 FROM record WHERE item = ? AND +head AND audience = 'private'"
+    return any(db.execute(query, (item,)).fetchone() for item in later_items(db, old))
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
