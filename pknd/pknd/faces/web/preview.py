@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import html
 import mimetypes
+import re
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, unquote
 
@@ -25,6 +26,9 @@ from pknd.library.authoring.link_titles import name_in_link
 from pknd.library.items.embeds import Text, assembled
 from pknd.library.items.links import EMBEDDED, PICTURES, Links
 
+_CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
+"""Markdown would make headings and quotations of these lines."""
+
 
 @value_class
 class Preview:
@@ -43,7 +47,8 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     if media_type == "text/markdown":
-        page = await face.renderer.markdown(text, values.get("title", ""))
+        marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if values.get("merged") else text
+        page = await face.renderer.markdown(marked, values.get("title", ""))
     else:
         page = text if media_type == "text/html" else as_written(text)
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))

@@ -72,6 +72,7 @@ async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside
     await library.items.edit(item, EditRequest(text=TEXT.replace("230", "240")))
     await submit(browser, opened, text=TEXT.replace("230", "250"))
     _, page = await browser.send(f"/items/{item}/merge", write="1")
+    assert "<code>=======</code>" in await submit(browser, page, preview="1"), "a mark is no heading"
     page = await submit(browser, page, ("oven.png", photo("PNG")))
     assert "240" in page and "250" in page and "data-returned" in page
     await submit(browser, page, text=TEXT.replace("230", "245"))
