@@ -33,6 +33,7 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path):
 
         status, page = await browser.send("/welcome", name="B", link=link[:-3])
         assert status == 422 and 'value="B"' in page and link[:-3] in page
+        assert re.findall(r'name="(\w+)"[^>]* autofocus', page) == ["link"]
         status, page = await browser.send("/welcome", name="Bruno", link=f" {link}\n")
         assert status == 200 and 'class="front"' in page and "Wind tunnels are booked here." in page
         assert [one.name for one in (await anna.daemon.social.circles.circle("aero")).members] == ["Bruno"]
