@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from functools import lru_cache
 
 from pkn_protocol.records import limits
 
@@ -19,6 +20,8 @@ def names_in(path: str) -> list[str]:
     return [] if path == TOP else path.split("/")[1:]
 
 
+# Each decoded record asks, and many share a folder.
+@lru_cache(maxsize=256)
 def path_problem(path: str) -> str | None:
     """Say why a text is no path; None if it is one."""
     names = names_in(path)

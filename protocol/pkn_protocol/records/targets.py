@@ -22,15 +22,15 @@ TRUNCATED = bytes(KEY_BYTES)
 # Elsewhere a # may belong to the name of a file.
 _ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
 _OPEN = NOWHERE[:3]
-_NOTE_SUFFIX = re.compile(r"(?<=[^/])\.(?:md|markdown|txt|org|html?)$")
-_BETWEEN_WORDS = re.compile(r"[\s_-]+")
+# A pattern that begins with its dot is tried at dots only.
+_NOTE_SUFFIX = re.compile(r"\.(?<=[^/]\.)(?:md|markdown|txt|org|html?)$")
 
 
 def name_key(name: str) -> str:
     """Spell a title, a file name or a path as links compare it."""
     folded = unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()).casefold()
-    plain = _BETWEEN_WORDS.sub(" ", _NOTE_SUFFIX.sub("", folded))
-    return "/".join(part.strip() for part in plain.split("/"))
+    words = _NOTE_SUFFIX.sub("", folded).replace("_", " ").replace("-", " ").split()
+    return " ".join(words).replace(" /", "/").replace("/ ", "/")
 
 
 def wanted_target(key: str) -> bytes:
