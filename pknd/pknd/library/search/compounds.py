@@ -81,12 +81,15 @@ def parted(
 ) -> list[Parted]:
     """Find the words that some texts write as two. Of a long question only the `unknown` ones are tried."""
     words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
-    cuts = [
-        (word, word_stems(word[:at], langs), word_stems(word[at:], langs))
+    starts = [
+        (word, at, word_stems(word[:at], langs))
         for word in dict.fromkeys(filter(_is_spelt, words))
         for at in range(_LEAST_PART, len(word) - _LEAST_PART + 1)
     ]
-    held = index.held(stem for _, first, second in cuts for stem in first | second)
+    held = index.held(stem for *_, first in starts for stem in first)
+    # Few beginnings are words, so most rests need no look-up.
+    cuts = [(word, first, word_stems(word[at:], langs)) for word, at, first in starts if first & held]
+    held |= index.held(stem for *_, second in cuts for stem in second)
     found = [verb for word in dict.fromkeys(words) if (verb := _with_particle(db, index, word, text_of))]
     for word, first, second in cuts:
         for one, other in product(first & held, second & held):
