@@ -36,6 +36,7 @@ from tests.support.page import browser as browser
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
+PATIENCE = "pknd.library.search.meaning.model._ANSWER_SECONDS"
 DAYS_OFF = "How many days off do I get?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
 BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
@@ -51,6 +52,11 @@ Visitors sign the book at the desk, and wear a badge until they leave the buildi
 The front entrance opens at seven in the morning, and the reception is staffed from eight.
 Employees who drive may leave their **vehicles** in the underground garage for free.
 """
+
+
+@pytest.fixture(autouse=True)
+def _patience_for_a_busy_machine(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(PATIENCE, 60)
 
 
 async def ask(person: Inside, words: str, **more: Any) -> QueryResult:
@@ -175,8 +181,7 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
     await published(anna, VACATION)
     await anna.config.set("meaning", "english")
     await until_embedded(anna, 1)
-    patience = "pknd.library.search.meaning.model._ANSWER_SECONDS"
-    monkeypatch.setattr(patience, 0.02)
+    monkeypatch.setattr(PATIENCE, 0.02)
     [worker] = workers()
     worker.suspend()
     try:
@@ -186,7 +191,7 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
                 result = await ask(anna, "paid leave")
                 assert result.hits and "did not answer in time" in result.meaning_problem
                 # A later question that waited would miss the deadline.
-                monkeypatch.setattr(patience, 60)
+                monkeypatch.setattr(PATIENCE, 60)
             await published(anna, BREAD)
     finally:
         worker.resume()

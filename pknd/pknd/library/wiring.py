@@ -95,10 +95,16 @@ class LibraryWing:
         self.pages = Pages(env, config, people, publisher, items)
         network.records_came.add(lambda taken: self.pages.accepting.arrived(taken.cited))
         social.changed.add(self.pages.accepting.look_for_work)
-        repeated = RepeatedMoves(env, self.pages.readers)
+        self.repeated_moves = repeated = RepeatedMoves(
+            env, self.pages.readers, lambda: any(map(sync.is_catching_up, channel.links.values()))
+        )
         network.records_came.add(lambda taken: repeated.arrived(taken.cited))
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
+        # Records whose connection ended while they were stored cause only a refresh.
+        people.refreshed.add(
+            repeated.look_for_work, self.pages.accepting.look_for_work, self.remark_relay.look_for_work
+        )
         # It is news that somebody joined by an invitation, or joined or left a circle.
         social.people.refreshed.add(gatherer.wake_followers)
         social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)

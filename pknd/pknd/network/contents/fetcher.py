@@ -276,9 +276,6 @@ class Fetcher:
         if files.spoiled:
             # Blocks of own items are let go only on request: perhaps no other device has them.
             await self._env.store.write(lambda db: let_go_of_spoiled(db, files, unless_of=view.me))
-        near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
-        near |= view.writers
-        closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.writers
         if records := self.withheld.records:
             self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
         if len(self._passed) > _MOST_PASSED:
@@ -288,6 +285,10 @@ class Fetcher:
             self._not_had = (devices, set())
         tried: set[Cid] = set()
         while True:
+            view = self._people.view
+            near = {bytes(a) for a, d in view.distances.items() if 0 < d <= BACKGROUND_DISTANCE}
+            near |= view.writers
+            closest = {bytes(a) for a, d in view.distances.items() if d == 1} | view.writers
             if not await self._room.has_room():
                 near = set()
             if not await self._room.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE):

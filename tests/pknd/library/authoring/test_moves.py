@@ -203,7 +203,8 @@ async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retr
             await imported(ann, tmp_path / "notes", audience, one_md="# One\n\n![](a.svg) qq", a_svg=PICTURE)
             old, gone = await seen(ann, "One"), await write(ann, "# Gone\n\nA mistake", audience)
             await ann.library.remarks.comment(old.id, CommentRequest("Too early"))
-            await lists(ben, *(f"{title}:{audience}" for title in ("One", "a.svg", "Gone")))
+            again = await write(ann, "# Again\n\nShared twice", audience)
+            await lists(ben, *(f"{title}:{audience}" for title in ("One", "a.svg", "Gone", "Again")))
             await asyncio.to_thread(
                 make_backup,
                 home,
@@ -219,16 +220,19 @@ async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retr
             await ann.social.people.untrust(cleo)
             await move(ann, old.id, "private")
             await ann.library.items.retract(gone.id)
-            await lists(ben)
+            await move(ann, again.id, "private")
+            await reaches(ben, await move(ann, again.id, "public"))
+            await lists(ben, "Again:public")
         restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)
         async with anna.running() as ann:
             await ann.network.channel.dial("127.0.0.1", ben.network.channel.port)
-            await lists(ann, "One:private", "a.svg:private", "History of One:private")
+            await lists(ann, "One:private", "a.svg:private", "History of One:private", "Again:public")
+            assert (await seen(ann, again.id)).audience == "public"
             kept = await seen(ann, old.id)
             [picture] = kept.targets.values()
             assert "qq" in (kept.text or "") and (await seen(ann, picture)).title == "a.svg"
             assert "Too early" in ((await seen(ann, "History of One")).text or "")
-            await lists(ben)
+            await lists(ben, "Again:public")
 
 
 async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:

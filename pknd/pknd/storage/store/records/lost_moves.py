@@ -1,33 +1,36 @@
 """Own retractions that wait, because the private item that took their item's place is lost.
 
 Friends keep the retraction, but never had the private item. So it would delete the last copy of a text from
-an earlier state of the home (SPEC, Records, Moved items).
+an earlier state of the home (SPEC, Records, Moved items). It waits as a former member's record does.
 """
 
 from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
+from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
 from pknd.storage.store.records.lookup import OWNER, Held
-from pknd.storage.store.records.moves import MOVED, is_private_now
+from pknd.storage.store.records.moves import MOVED, has_head, later_items
 from pknd.storage.store.settings import get_setting
 from pknd.storage.store.social.own_settings import shares_state
 
 
 def is_lost_move(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a retraction must wait until its item is private again."""
-    return (
-        _ends_a_move(record)
-        and record.author == get_setting(db, OWNER)
-        # Another machine of the user sends the private item, perhaps after the retraction.
-        and not shares_state(db)
-        and db.execute("SELECT 1 FROM record WHERE item = ? AND +shown", (record.item,)).fetchone()
-        is not None
-        and not is_private_now(db, record.item_id)
-    )
+    if not _ends_a_move(record) or record.author != get_setting(db, OWNER):
+        return False
+    rollback = last_rollback(db)
+    # One of several machines usually gets the retraction first, and the private item later.
+    may_be_lost = not shares_state(db) or (rollback is not None and record.time <= rollback.time)
+    return may_be_lost and lacks_successor(db, record.item_id)
+
+
+def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item has a current version, and no other item has taken its place."""
+    return has_head(db, item) and not later_items(db, item)
 
 
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[Held]:

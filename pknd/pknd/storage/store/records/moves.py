@@ -11,7 +11,8 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.rows import insert_rows
 
 MOVED = "moved"
-"""Field of an item's last version, the notice that it has moved. Also of its retraction, if it is private."""
+"""Field of an item's last version, the notice that it has moved. Its retraction has it too if the new item
+is private."""
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
