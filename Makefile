@@ -5,7 +5,8 @@ VENV := .venv
 PYTHON ?= python3
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
-WORKERS ?= 2
+# Tests spend part of their time waiting for daemons, so three keep two cores busy.
+WORKERS ?= 3
 
 .PHONY: bytecode demo test test-long test-windows mutants check bench lock docs clean
 
