@@ -53,7 +53,9 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
 
         wait_for("the note to come", lambda: "Starlings before the rain" in bruno.titles("starlings"))
         page = his.page
-        page.goto(page.url)
+        # The page of the first day gives way by itself.
+        expect(page.locator("#first")).to_have_count(0)
+        page.wait_for_load_state()
         field = page.get_by_label("What would you like to know?")
         field.press_sequentially("starl")
         page.locator(".live").get_by_role("link", name="Starlings before the rain").click()

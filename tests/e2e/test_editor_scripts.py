@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-from tests.support.chromium import PASTE, Visit
+from tests.support.chromium import PASTE, Visit, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, wait_for
 from tests.support.photos import photo
@@ -23,7 +23,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         anna.publish("# Tide tables")
         item = anna.publish("# Trip\n\nAt nine.\n\nBring:\n\n")
         page, address = visit.page, f"{visit.page.url}items/{item}/edit"
-        page.goto(address)
+        go(page, address)
         text, keys = page.locator("#text"), page.keyboard
         before = text.input_value()
         text.focus()

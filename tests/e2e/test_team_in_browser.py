@@ -8,7 +8,7 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.support.chromium import Visit, chromium
+from tests.support.chromium import Visit, chromium, go
 from tests.support.harness import Node, running, wait_for
 
 __all__ = ["chromium"]
@@ -24,7 +24,7 @@ def press(page: Page, button: str) -> None:
 
 def visit(page: Page, path: str, words: str) -> None:
     def is_there() -> bool:
-        page.goto(urljoin(page.url, path))
+        go(page, urljoin(page.url, path))
         return words in page.inner_text("main")
 
     wait_for(words, is_there)

@@ -12,7 +12,7 @@ from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
-from tests.support.chromium import PASTE, Visit, chromium
+from tests.support.chromium import PASTE, Visit, chromium, go
 from tests.support.harness import WAIT_SECONDS, Node, running, wait_for
 
 __all__ = ["chromium"]
@@ -176,7 +176,7 @@ def visit(page: Page, address: str, *phrases: str) -> None:
     """Load an address until all phrases have arrived."""
 
     def is_there() -> bool:
-        page.goto(urljoin(page.url, address).partition("#")[0])
+        go(page, urljoin(page.url, address).partition("#")[0])
         return all(one in page.inner_text("main") for one in phrases)
 
     wait_for(" and ".join(phrases), is_there)

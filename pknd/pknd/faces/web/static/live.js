@@ -79,10 +79,13 @@ if (followed) {
     typedIn(part) ||
     part.querySelector("details[open]:not(.callout, .suggestion), :focus-visible, [aria-busy]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
+  let isFirstDay = Boolean(document.querySelector("#first"));
+  // A reload would cancel the link that the user has just followed.
+  if (isFirstDay) addEventListener("beforeunload", () => (isFirstDay = false));
   const take = (page) => {
     clearTimeout(waiting);
     // The page of the first day becomes another one with the first note.
-    if (document.querySelector("#first") && !page.querySelector("#first") && !typedIn(main)) return location.reload();
+    if (isFirstDay && !page.querySelector("#first") && !typedIn(main)) return location.reload();
     let left = false;
     for (const old of document.querySelectorAll("[data-part]")) {
       const fresh = page.getElementById(old.id);
