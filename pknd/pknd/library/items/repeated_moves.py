@@ -50,13 +50,13 @@ class RepeatedMoves:
 
     async def run(self) -> None:
         """Make each such item private, and then let its retraction take effect."""
-        store = self._env.store
+        store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         while True:
-            if waiting := await store.read(partial(waiting_retractions, me=self._env.keys.author)):
+            if await store.read(waiting):
                 await self._catch_up()
-            for held in waiting:
-                await self._repeat(held.record.item_id)
-                await store.write(partial(take_effect, held=held))
+                for held in await store.read(waiting):
+                    await self._repeat(held.record.item_id)
+                    await store.write(partial(take_effect, held=held))
             await self._woken.wait(_LOOK_SECONDS)
 
     async def _catch_up(self) -> None:

@@ -233,6 +233,9 @@ async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retr
             assert "qq" in (kept.text or "") and (await seen(ann, picture)).title == "a.svg"
             assert "Too early" in ((await seen(ann, "History of One")).text or "")
             await lists(ben, "Again:public")
+            assert [one.outcome for one in (await ann.library.items.retract(kept.id)).attachments] == [
+                "retracted"
+            ]
 
 
 async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:
