@@ -209,7 +209,8 @@ def running(*nodes: Node) -> Iterator[None]:
         for node in nodes:
             node.launch()
         for node in nodes:
-            wait_for(f"{node.name} to answer", node.answers, seconds=START_SECONDS)
+            # They share the cores, so the first is ready hardly before the last.
+            wait_for(f"{node.name} to answer", node.answers, seconds=START_SECONDS + 2 * len(nodes))
         yield
     finally:
         for node in nodes:
