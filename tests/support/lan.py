@@ -16,15 +16,29 @@ def ip(*words: str) -> None:
 
 
 class Host:
-    """A namespace with one interface on a bridge."""
+    """A namespace with one interface on a bridge, which is in the namespace `switch`."""
 
-    def __init__(self, name: str, bridge: str, address: str) -> None:
+    def __init__(self, name: str, switch: str, bridge: str, address: str) -> None:
         self.name = name
+        self._switch = switch
         self._inside = f"{name}i"
         self._outside = f"{name}o"
         ip("netns", "add", name)
-        ip("link", "add", self._outside, "type", "veth", "peer", "name", self._inside, "netns", name)
-        ip("link", "set", self._outside, "master", bridge, "up")
+        ip(
+            "-n",
+            switch,
+            "link",
+            "add",
+            self._outside,
+            "type",
+            "veth",
+            "peer",
+            "name",
+            self._inside,
+            "netns",
+            name,
+        )
+        ip("-n", switch, "link", "set", self._outside, "master", bridge, "up")
         ip("-n", name, "link", "set", "lo", "up")
         self.give_address(address)
 
@@ -39,16 +53,10 @@ class Host:
         ip("-n", self.name, "address", "add", address, "dev", self._inside, "nodad")
 
     def join(self, bridge: str) -> None:
-        ip("link", "set", self._outside, "master", bridge)
+        ip("-n", self._switch, "link", "set", self._outside, "master", bridge)
 
     def pull_the_plug(self) -> None:
-        ip("link", "set", self._outside, "nomaster")
-
-    def remove(self) -> None:
-        with contextlib.suppress(subprocess.CalledProcessError):
-            ip("netns", "delete", self.name)
-        with contextlib.suppress(subprocess.CalledProcessError):
-            ip("link", "delete", self._outside)
+        ip("-n", self._switch, "link", "set", self._outside, "nomaster")
 
 
 class Lan:
@@ -56,27 +64,29 @@ class Lan:
 
     def __init__(self) -> None:
         self._prefix = f"p{secrets.token_hex(3)}"
+        # Not the machine's own namespace: when interfaces change there, the browsers of other tests abort
+        # their requests.
+        self._switch = f"{self._prefix}s"
         self._bridges: list[str] = []
         self.hosts: list[Host] = []
+        ip("netns", "add", self._switch)
 
     def bridge(self) -> str:
         name = f"{self._prefix}b{len(self._bridges)}"
-        ip("link", "add", name, "type", "bridge")
+        ip("-n", self._switch, "link", "add", name, "type", "bridge")
         self._bridges.append(name)
-        ip("link", "set", name, "up")
+        ip("-n", self._switch, "link", "set", name, "up")
         return name
 
     def host(self, bridge: str, address: str) -> Host:
-        host = Host(f"{self._prefix}{len(self.hosts)}", bridge, address)
+        host = Host(f"{self._prefix}{len(self.hosts)}", self._switch, bridge, address)
         self.hosts.append(host)
         return host
 
     def remove(self) -> None:
-        for host in self.hosts:
-            host.remove()
-        for bridge in self._bridges:
+        for name in (*(host.name for host in self.hosts), self._switch):
             with contextlib.suppress(subprocess.CalledProcessError):
-                ip("link", "delete", bridge)
+                ip("netns", "delete", name)
 
 
 class HostNode(Node):
