@@ -14,8 +14,8 @@ from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, backlinks, get, versions
-from pknd.storage.store.records.places import ATTACHED
+from pknd.storage.store.records.lookup import Held, backlinks, versions
+from pknd.storage.store.records.places import is_marked_attached
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.imports import imported_together
 from pknd.storage.store.sources.source_files import sources_of
@@ -112,7 +112,7 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
     """Tell whether a file is known to be an attachment. In doubt it is none: a retraction is for good."""
     if is_standalone(db, file):
         return False
-    if (first := get(db, file)) is not None and first.record.extra.get(ATTACHED) is True:
+    if is_marked_attached(db, file):
         return True
     # Earlier programs wrote no such field.
     if imported_together(db, file, note):

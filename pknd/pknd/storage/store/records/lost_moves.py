@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
-from pknd.storage.store.records.lookup import OWNER, Held, get
+from pknd.storage.store.records.lookup import OWNER, Held
 from pknd.storage.store.records.moves import MOVED, has_head, later_items
-from pknd.storage.store.records.places import ATTACHED
+from pknd.storage.store.records.places import is_marked_attached
 from pknd.storage.store.settings import get_setting
 from pknd.storage.store.social.own_settings import shares_state
 
@@ -39,12 +39,7 @@ def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[Held]:
     found = [
         one for one in withheld_of(db, me) if _ends_a_move(one.record) and not is_withheld(db, one.record)
     ]
-    return sorted(found, key=lambda one: _is_attachment(db, one.record.item_id))
-
-
-def _is_attachment(db: sqlite3.Connection, item: Cid) -> bool:
-    first = get(db, item)
-    return first is not None and first.record.extra.get(ATTACHED) is True
+    return sorted(found, key=lambda one: is_marked_attached(db, one.record.item_id))
 
 
 def _ends_a_move(record: Record) -> bool:

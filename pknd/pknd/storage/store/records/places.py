@@ -117,6 +117,12 @@ def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
     return [item for (item,) in rows]
 
 
+def is_marked_attached(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item's first version says that it was published as an attachment."""
+    first = get(db, item)
+    return first is not None and first.record.extra.get(ATTACHED) is True
+
+
 def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count the shown items that each author began, without attachments. Others' edits change no count."""
     return dict(
