@@ -121,6 +121,8 @@ class Gatherer:
 
     async def caught_up(self, *, seconds: float) -> None:
         """Wait until all earlier arrivals are checked, for a limited time."""
+        # Readers see a commit before the writer's thread has told of it.
+        self._wake()
         try:
             async with asyncio.timeout(seconds):
                 await self._done.wait()
