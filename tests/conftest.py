@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -107,6 +108,8 @@ def pytest_configure() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
+    if os.environ.get("PKN_JITTER") == "1":
+        import_module("tests.support.jitter").install()
 
 
 def pytest_collection_finish() -> None:

@@ -28,6 +28,8 @@ def _load(package: str) -> None:
         load_daemon()
         # Most homes of tests are new.
         import_module("pknd.storage.store.migrations.schema")
+        if os.environ.get("PKN_JITTER") == "1":
+            runpy.run_path(str(Path(__file__).with_name("jitter.py")))["install"]()
     else:
         from pkn_cli.catalogue import COMMANDS
 
