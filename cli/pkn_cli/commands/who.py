@@ -11,7 +11,8 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.hits import corrected
 from pkn_cli.output.items import ref_of, title_of
-from pkn_cli.output.references import author_name, distance_name, key_ref
+from pkn_cli.output.people import standing
+from pkn_cli.output.references import author_name, key_ref
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim
 from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MOST_EXPERTS, WHO, Expert, WhoRequest
@@ -55,11 +56,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
 def _print(app: App, one: Expert, before: str) -> None:
     own = one.trust is Trust.SELF
     name = author_name(one.author, one.author_name, claimed=one.author_claimed, own=own)
-    about = (
-        ""
-        if own
-        else f"  {key_ref(one.author)}, {harmless(distance_name(one.distance, circles=one.circles))}"
-    )
+    about = "" if own else f"  {key_ref(one.author)}, {standing(one)}"
     app.say(f"{before}{name}{about}, {count(one.matching, 'item')}")
     for item in one.items:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")

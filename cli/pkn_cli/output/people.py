@@ -6,6 +6,7 @@ from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.references import claimed_name, distance_name, key_ref
 from pkn_cli.output.tables import print_fields
+from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, Person, Trust
 
 
@@ -43,7 +44,7 @@ def trust_line(person: Person) -> str:
     return ", ".join(parts)
 
 
-def standing(person: Person | Peer) -> str:
+def standing(person: Person | Peer | Expert) -> str:
     """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero` or `stranger`."""
     if person.trust is Trust.TRUSTED:
         return "trusted"

@@ -29,7 +29,7 @@ class WhoRequest:
 class Expert:
     """Somebody who published on a subject: `matching` items of theirs match, `items` are the best of them.
 
-    `score` compares the people of one answer; names as in `ItemSummary`, `circles` as in `Person`.
+    `score` compares the people of one answer; names as in `ItemSummary`, circles as in `Person`.
     """
 
     author: str
@@ -41,6 +41,7 @@ class Expert:
     matching: int
     items: tuple[ItemSummary, ...]
     circles: tuple[str, ...] = ()
+    former_circles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -238,6 +238,7 @@ def _expert(
         trust=view.trust(author),
         distance=view.distances.get(author),
         circles=view.circles_with(author),
+        former_circles=view.circles_left_by(author),
         score=score,
         matching=len(items),
         items=tuple(
