@@ -23,10 +23,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import take_effect
 from pknd.storage.store.records.lost_moves import lacks_successor, waiting_retractions
 
-_LOOK_SECONDS = 60.0
-"""A retraction that comes with a circle's keys is not announced."""
 _PAUSE_SECONDS, _MOST_PAUSES = 0.1, 600
 """The wait for peers to send their records ends after a minute, since the item is shared meanwhile."""
+_QUIET_PAUSES = 30
+"""It ends sooner after three quiet seconds. Keys, and a new connection, can bring records after a lull."""
 
 
 class RepeatedMoves:
@@ -57,12 +57,14 @@ class RepeatedMoves:
                 for held in await store.read(waiting):
                     await self._repeat(held.record.item_id)
                     await store.write(partial(take_effect, held=held))
-            await self._woken.wait(_LOOK_SECONDS)
+            await self._woken.wait()
 
     async def _catch_up(self) -> None:
-        """Wait for records on their way: the private item may have been shared again, as a newer item."""
+        """Wait for records on their way: the private item itself, or a newer item that shares it again."""
+        quiet = 0
         for _ in range(_MOST_PAUSES):
-            if not self._is_catching_up():
+            quiet = 0 if self._is_catching_up() else quiet + 1
+            if quiet > _QUIET_PAUSES:
                 return
             await asyncio.sleep(_PAUSE_SECONDS)
 
