@@ -174,9 +174,9 @@ class NetworkWing:
     async def disconnect(self) -> None:
         await self.discovery.stop()
         await self.channel.stop()
+        await self.sync.stop()
         await self.reach.stop()
         await self.changes.stop()
-        self.sync.close()
 
     async def close(self) -> None:
         try:

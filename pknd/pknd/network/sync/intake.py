@@ -30,6 +30,7 @@ from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.trust.quotas import Caps, Quota
+from pkn_protocol.values import value_class
 from pknd.network.sync.signatures import FEWEST, Signatures
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
@@ -74,6 +75,14 @@ class Taken:
         self.refused.setdefault(reason, []).append(record)
 
 
+@value_class
+class Checked:
+    """A batch before it is stored. `taken` tells of the records that did not pass."""
+
+    passed: Sequence[Arrival]
+    taken: Taken
+
+
 class Intake:
     """`epochs`: keys by circle tag; `near`: authors within trust; `quota`: how much is kept of an author."""
 
@@ -105,7 +114,16 @@ class Intake:
         wanted: Callable[[AuthorId], bool],
         may_bring: Callable[[bytes, Record], bool] = lambda tag, inner: True,
     ) -> Taken:
-        """Store what is wanted and valid, in one transaction. `may_bring` judges sealed records."""
+        """Store what is wanted and valid, in one transaction."""
+        return await self.keep(await self.check(blocks, wanted, may_bring))
+
+    async def check(
+        self,
+        blocks: Sequence[bytes],
+        wanted: Callable[[AuthorId], bool],
+        may_bring: Callable[[bytes, Record], bool],
+    ) -> Checked:
+        """Find what is wanted and valid, and store nothing. `may_bring` judges sealed records."""
         taken = Taken()
         checked: list[Arrival] = []
         for one in await asyncio.to_thread(self._sift, blocks, wanted, taken):
@@ -113,9 +131,13 @@ class Intake:
                 checked.append(one)
             else:
                 taken.refuse(one.record.id, "not of this circle")
-        if checked:
-            await self._store(checked, taken)
-        return taken
+        return Checked(checked, taken)
+
+    async def keep(self, checked: Checked) -> Taken:
+        """Store the records that passed a check, in one transaction."""
+        if checked.passed:
+            await self._store(checked.passed, checked.taken)
+        return checked.taken
 
     def _sift(
         self, blocks: Sequence[bytes], wanted: Callable[[AuthorId], bool], taken: Taken

@@ -26,13 +26,14 @@ from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress,
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pknd.base import log
+from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.sync.circle_rules import may_bring
 from pknd.network.sync.connection import PeerConnection
 from pknd.network.sync.grants import GrantKeeper
-from pknd.network.sync.intake import NO_ROOM, Intake, Taken
+from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
 from pknd.network.sync.shares import Shares
 from pknd.network.sync.store_reads import (
@@ -84,6 +85,8 @@ class Sync:
         self._interrupted = False
         self._refresh_due = Wakeup()
         self._refreshing = asyncio.Lock()
+        self._keeping = Tasks()
+        """Checked batches outlive their connection: the daemon must hear of all that it stores."""
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
@@ -112,8 +115,9 @@ class Sync:
                     self._wake_at = None
                     self._do(self._node.timer(self._env.now()))
 
-    def close(self) -> None:
+    async def stop(self) -> None:
         """End what works beside the daemon; what is still to be verified is, in threads."""
+        await self._keeping.stop()
         self._intake.close()
 
     def announce(self, records: Sequence[Record]) -> None:
@@ -309,7 +313,7 @@ class Sync:
                 case _:
                     self._answer(effect, await self._result(effect, peer))
         except asyncio.CancelledError:
-            if isinstance(effect, e.StoreBatch | e.OpenGrants):
+            if isinstance(effect, e.OpenGrants):
                 self._interrupted = True
                 self._refresh_due.set()
             raise
@@ -340,15 +344,20 @@ class Sync:
             case e.OpenGrants(blocks=blocks):
                 if await self._grants.take(blocks, peer.link):
                     await self._refresh()
-                await self._take_late_retractions(blocks)
+                await self._take_late_retractions(blocks, peer)
                 return e.GrantsOpened()
 
-    async def _take_late_retractions(self, blocks: Sequence[bytes]) -> None:
+    async def _take_late_retractions(self, blocks: Sequence[bytes], peer: PeerConnection) -> None:
+        async def keep(checked: Checked) -> None:
+            taken = await self._intake.keep(checked)
+            self.announce(taken.added)
+            await self._tell_arrival(taken, peer)
+
         if sealed := await asyncio.to_thread(sealed_of, blocks):
             view = self._people.view
             rule = partial(is_late_retraction, view, self._epochs)
-            taken = await self._intake.take(sealed, (view.neighbours | view.former).__contains__, rule)
-            self.announce(taken.added)
+            checked = await self._intake.check(sealed, (view.neighbours | view.former).__contains__, rule)
+            await asyncio.shield(self._keeping.begin(keep(checked)))
 
     async def _grants_for(self, peer: PeerConnection) -> Sequence[bytes]:
         try:
@@ -375,13 +384,19 @@ class Sync:
             rule = partial(may_bring, self._people.view, peer.link.peer.author)
             # Records that were asked for before a pause are still taken where they fit.
             paused = self.shares.paused - self._people.view.blocked
-            taken = await self._intake.take(
+            checked = await self._intake.check(
                 effect.blocks, lambda one: one in effect.wanted or one in paused, rule
             )
         except Exception as error:
-            # As when the disk is full: a comparison after a while brings what was not kept.
-            log.failure("sync.not_stored", error, records=len(effect.blocks))
-            self._answer(effect, e.NotStored())
+            self._not_stored(effect, error)
+            return
+        await asyncio.shield(self._keeping.begin(self._keep(checked, effect, peer)))
+
+    async def _keep(self, checked: Checked, effect: e.StoreBatch, peer: PeerConnection) -> None:
+        try:
+            taken = await self._intake.keep(checked)
+        except Exception as error:
+            self._not_stored(effect, error)
             return
         await self._note_people(taken)
         if self.shares.pause(taken.exceeded):
@@ -389,6 +404,14 @@ class Sync:
         self._answer(effect, _outcome(taken))
         self._note_removals(taken.added)
         self._note_sealed(taken.added)
+        await self._tell_arrival(taken, peer)
+
+    def _not_stored(self, effect: e.StoreBatch, error: Exception) -> None:
+        """As when the disk is full: a comparison after a while brings what was not kept."""
+        log.failure("sync.not_stored", error, records=len(effect.blocks))
+        self._answer(effect, e.NotStored())
+
+    async def _tell_arrival(self, taken: Taken, peer: PeerConnection) -> None:
         if self._arrived is not None and taken.added:
             await self._arrived(taken, peer.link)
 
@@ -447,7 +470,7 @@ class Sync:
                 self._do(self._node.grants_due(self._env.now()))
 
     async def _after_interruption(self) -> None:
-        """A connection ended while its records were stored. A removal or a roster may be among them."""
+        """A connection ended while its grants were stored. A removal or a roster may be among them."""
         self._interrupted = False
         # Writes are done in order: after this one, theirs is on disk.
         await self._env.store.write(lambda db: None)
