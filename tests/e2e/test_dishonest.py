@@ -233,7 +233,7 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         )
         assert not ben.env.store.read_now(all_doubted)
         assert b.social.people.view.doubted == frozenset()
-        assert await found_titles(b, "vortices") == ["Swirls"]
+        assert await found_titles(b, "vortices", peers=0) == ["Swirls"]
 
 
 def rows(one: Inside) -> list[int]:

@@ -131,8 +131,11 @@ async def test_the_inbox_and_results_quote_links_by_their_words(tmp_path: Path) 
         async def is_quoted() -> bool:
             return "See Rye, the bread and this, not [[code]]" in (await anns.get("/inbox"))[1]
 
+        async def is_found() -> bool:
+            return "See Rye, the bread and this" in await words(anns, "/search?q=bread&only=here")
+
         await until_so("the quotation", is_quoted, True)
-        assert "See Rye, the bread and this" in await words(anns, "/search?q=bread&only=here")
+        await until_so("the comment's words", is_found, True)
 
 
 async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: Path) -> None:

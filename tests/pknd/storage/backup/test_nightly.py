@@ -41,7 +41,9 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         folder.mkdir()
         daemon.storage.backups.wakeup.set()
         await until_so("the first backup", made, (1, False))
-        daemon.storage.backups.wakeup.set()
+        # The backup's program names its file by the machine's clock, to the second.
+        [first] = folder.iterdir()
+        first.rename(first.with_name(f"{first.name.rpartition('-')[0]}-20200101T000000Z.backup"))
         anna.offset = DAY
         daemon.storage.backups.wakeup.set()
         await until_so("the next night's backup", made, (2, False))
