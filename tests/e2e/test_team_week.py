@@ -54,7 +54,8 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         follow(dario, "Wing repair")
         assert "stranger" not in dario.inner_text("main"), "Chiara wrote it as a member"
         visit(dario, "/search?q=epoxy", "formerly in aero")
-        assert "formerly in aero" in nodes[3].run("who", "epoxy").stdout
+        for command in ("who", "query"):
+            assert "formerly in aero" in nodes[3].run(command, "epoxy").stdout
         # The console reports the refused folder and the deleted picture.
         wide.complaints[:] = [one for one in wide.complaints if not re.search("422|410", one)]
         wide.close()

@@ -79,7 +79,7 @@ def _about(item: ItemDetail) -> Iterator[str]:
         reference,
         after_first_writer(item.begun_by, name_of(item, own=own))
         + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
-        "" if own else place_of_item(item.trust, item.distance, item.audience)[0],
+        "" if own else place_of_item(item)[0],
         ago(item.time) if item.dated is None else date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else harmless(item.kind),

@@ -57,7 +57,7 @@ def _comment_lines(comment: FoundComment) -> list[str]:
 
 
 def _about(hit: Hit) -> list[str]:
-    parts = [writers_of(hit), *place_of_item(hit.trust, hit.distance, hit.audience)]
+    parts = [writers_of(hit), *place_of_item(hit)]
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age(hit.time))

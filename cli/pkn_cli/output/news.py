@@ -101,7 +101,7 @@ def _about(line: NewsLine) -> list[str]:
     if line.reason is NewsReason.VERSION and line.heads > 1:
         facts.append(f"{line.heads} current versions")
     if said is None and line.item.trust is Trust.NONE:
-        facts += place_of_item(line.item.trust, line.item.distance, line.item.audience)
+        facts += place_of_item(line.item)
     elif readers := chosen_readers(line.item.audience):
         facts.append(readers)
     return facts

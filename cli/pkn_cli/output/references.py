@@ -6,9 +6,10 @@ import re
 from typing import Protocol
 
 from pkn_cli.output.foreign import harmless
+from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
-from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_system import system
 
 _ITEM = "bafyrei"
@@ -113,12 +114,13 @@ def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple
     return "you" if distance == 0 else f"distance {distance}"
 
 
-def place_of_item(trust: Trust, distance: int | None, audience: str) -> list[str]:
+def place_of_item(item: ItemSummary | ItemDetail) -> list[str]:
     """Write how near an item's author is, and its chosen readers. A colleague's item needs one phrase."""
-    if trust is Trust.NONE and distance == 1:
-        return [f"in {harmless(audience)}"]
-    near = "" if trust is Trust.SELF else distance_name(distance, blocked=trust is Trust.BLOCKED)
-    return [part for part in (near, chosen_readers(audience)) if part]
+    if item.trust is Trust.NONE and item.distance == 1:
+        return [f"{'formerly in' if item.author_left else 'in'} {harmless(item.audience)}"]
+    is_blocked = item.trust is Trust.BLOCKED
+    near = "" if item.trust is Trust.SELF else distance_name(item.distance, blocked=is_blocked)
+    return [part for part in (near, chosen_readers(item.audience)) if part]
 
 
 def chosen_readers(audience: str) -> str | None:

@@ -330,6 +330,9 @@ class ItemDetail:
             return self
         return replace(self, text=waiting.text, title=waiting.title, tags=waiting.tags, shown=waiting.shown)
 
+    author_left: bool = False
+    """The item is for a circle that `author` is no longer in."""
+
 
 @dataclass(frozen=True, slots=True)
 class Version:

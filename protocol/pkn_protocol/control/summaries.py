@@ -29,6 +29,7 @@ class ItemSummary:
     true. `sources` are the devices known to hold the content. `verified`: the record's signature was
     checked, and the passage (if any) against the content's digest. `doubted`: the author's sketches are not
     believed (see `Person`). `begun_by` is the item's first writer, if `author` is a later editor.
+    `author_left`: the item is for a circle that `author` is no longer in.
     """
 
     id: str
@@ -53,6 +54,7 @@ class ItemSummary:
     doubted: bool
     verdicts: tuple[Verdict, ...] = field(default=(), kw_only=True)
     begun_by: Contributor | None = field(default=None, kw_only=True)
+    author_left: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

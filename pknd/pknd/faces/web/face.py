@@ -99,8 +99,7 @@ class Near:
             former_circles=() if person is None else person.former_circles,
             via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
         )
-        has_left = item.distance == 1 and person is not None and _is_stranger(person)
-        return former_member(by, item.audience) if has_left else by
+        return former_member(by, item.audience) if item.author_left and item.trust is Trust.NONE else by
 
     def writer(self, item: ItemSummary) -> Speaker:
         """The first writer of an item."""
@@ -108,7 +107,9 @@ class Near:
             return self.speaker(item)
         by = self.by_id(first.author, first.author_name, claimed=first.author_claimed, own=first.own)
         person = self._by_id.get(first.author)
-        has_left = person is not None and _is_stranger(person) and item.audience in person.former_circles
+        has_left = (
+            person is not None and item.audience in person.former_circles and person.trust is Trust.NONE
+        )
         return former_member(by, item.audience) if has_left else by
 
     def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:

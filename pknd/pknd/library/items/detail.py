@@ -69,6 +69,7 @@ def detail_of(
         author=summary.author,
         author_name=summary.author_name,
         author_claimed=summary.author_claimed,
+        author_left=summary.author_left,
         begun_by=summary.begun_by,
         by=record.by.hex(),
         trust=summary.trust,

@@ -70,6 +70,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         doubted=record.author in view.doubted,
         verdicts=verdicts_on(db, held, view),
         begun_by=_first_writer(db, record, view),
+        author_left=record.author in view.former_members(record.audience or PUBLIC),
     )
 
 
