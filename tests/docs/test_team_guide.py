@@ -15,7 +15,7 @@ STEPS = TYPED.findall((REPOSITORY / "docs/team.md").read_text("utf-8"))
 
 
 def has_handbook(node: Node) -> bool:
-    return node.titles("tunnel") == ["The wind tunnel"]
+    return node.titles("tunnel", "--local") == ["The wind tunnel"]
 
 
 def is_admin(node: Node) -> bool:
@@ -40,7 +40,9 @@ def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> N
                 wait_for("the new admin", partial(is_admin, nodes[words[-1].lower()]))
         (tmp_path / "handbook/tunnel.md").write_text("# The wind tunnel\n\nWear earplugs.\n", "utf-8")
         anna.pkn("import", values["handbook"], "--yes")
-        wait_for("Anna's version", lambda: bool(bruno.titles("earplugs")))
+        wait_for(
+            "Anna's version", lambda: any(hit["have_payload"] for hit in bruno.query("earplugs", "--local"))
+        )
         anna.stop()
         bruno.pkn(
             "edit", bruno.query("tunnel")[0]["item"], "-", text="# The wind tunnel\n\nMind the flutter.\n"

@@ -73,7 +73,7 @@ def test_two_homes_join_by_an_invitation_and_then_need_the_introducer_no_more(tm
             net.laptop("Bruno", net.home()),
         )
         with faultless(hugo, anna, bruno):
-            assert anna.get("status")["reach"]["port_waits"]
+            wait_for("the look at the router", lambda: anna.get("status")["reach"]["port_waits"])
             trust_each_other(hugo, anna)
             wait_for("the advice", lambda: "forward TCP port 7867" in anna.get("status")["reach"]["advice"])
             anna.dial(hugo)

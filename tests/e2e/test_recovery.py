@@ -145,7 +145,7 @@ def test_friends_give_back_a_lost_database_and_files_go_on_with_their_items(
 
     ada.pkn("import", str(folder), "--yes")
     published = ada.pkn("publish", str(alone))["id"]
-    wait_for("all to be at Ben's", lambda: len(here(ben)) >= len(OF_ADA) + len(notes))
+    wait_for("all to be at Ben's", lambda: len(here(ben)) == len(OF_ADA) + len(notes) + 1)
     before = at_bens()
     assert len(before) == len(OF_ADA) + len(notes) + 1
     ben.pkn("get", dict(before)["line 0 of the log"], "-o", str(tmp_path / "log"))

@@ -42,9 +42,14 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: tuple
         for one, other in ((bruno, anna), (chiara, anna), (chiara, bruno)):
             one.connect(other)
         question = anna.pkn("ask", "Why do golf balls have dimples?", "--to", "public")["id"]
-        wait_for("the question to come", lambda: bruno.titles("dimples") == chiara.titles("dimples") != [])
+        wait_for(
+            "the question to come",
+            lambda: bruno.titles("dimples", "--local") == chiara.titles("dimples", "--local") != [],
+        )
         first = bruno.pkn("answer", question, "They look good.")["id"]
-        wait_for("the answer to come", lambda: seen_by(chiara, question)["comments"] != [])
+        wait_for(
+            "the answer to come", lambda: all(seen_by(one, question)["comments"] for one in (anna, chiara))
+        )
         assert [line["reason"] for line in anna.pkn("news")["lines"]] == ["comment"]
         bruno.pkn("rate", question, "2")
         bruno.pkn("tag", question, "sport/golf", "air")
@@ -108,16 +113,18 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Nod
         bruno.connect(anna)
         chiara.connect(anna)
         item = anna.publish("# Beehives\nWhere they stand.")
-        wait_for("the item to come", lambda: bruno.titles("beehives") != [])
+        wait_for("the item to come", lambda: bruno.titles("beehives", "--local") != [])
         assert anna.pkn("comment", item, "Behind the quarry")["readers"] == 1
         anna.pkn("tag", item, "apiary")
         anna.pkn("rate", item, "5")
-        wait_for("the remarks to come", lambda: seen_by(bruno, item)["ratings"] != [])
+        wait_for(
+            "the remarks to come", lambda: all(map(seen_by(bruno, item).get, ("comments", "tags", "ratings")))
+        )
         assert [one["text"] for one in bruno.pkn("show", item)["comments"]] == ["Behind the quarry"]
         assert bruno.pkn("list", "--tag", "apiary")["items"] != []
 
         marker = anna.publish("# For all\nmarker", "--to", "public")
-        wait_for("the public item to come", lambda: chiara.titles("marker") != [])
+        wait_for("the public item to come", lambda: chiara.titles("marker", "--local") != [])
         assert chiara.files_with(b"quarry") == chiara.files_with(b"apiary") == []
         wait_for("the public item to come to both", lambda: bruno.titles("marker", "--local") != [])
         remarks = "SELECT id FROM record WHERE kind IN ('comment', 'rating', 'share') ORDER BY id"
@@ -148,7 +155,7 @@ def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: tuple[N
         anna.connect(chiara)
         bruno.connect(anna)
         item = chiara.publish("# Lichens\nThey grow slowly.", "--to", "public")
-        wait_for("the item to come", lambda: anna.titles("lichens") != [])
+        wait_for("the item to come", lambda: anna.titles("lichens", "--local") != [])
         assert bruno.pkn("list")["items"] == []
         anna.pkn("share", item, "--note", "Look closely")
         wait_for("the item to come along", lambda: len(bruno.pkn("list")["items"]) == 1)

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.query import Hit, QueryRequest, Scope
+from pkn_protocol.control.query import Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Comment, Rating
 from tests.support.harness import Node, running, trust_each_other, wait_for
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
 
@@ -32,7 +32,7 @@ def test_one_text_is_one_result_and_a_slip_of_the_pen_is_understood(tmp_path: Pa
         bruno.publish(KEEL + "\nSeen on the slip.\n", "--to", "public")
         anna.trust(bruno)
         anna.connect(bruno)
-        wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--all")) == 3)
+        wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--all", "--local")) == 3)
         # A summary alone may rank above a text.
         wait_for("their texts", lambda: all(hit["have_payload"] for hit in anna.query("keel", "--all")))
 
@@ -69,9 +69,15 @@ async def test_of_versions_that_different_people_answer_with_the_latest_is_shown
         behind.party.device_record = ben.party.device_record
         await daemon.social.people.trust(did_key(ben.party.author), petname="Ben")
         request = QueryRequest(query="turbulence", scope=Scope.EVERYONE)
-        last = [update async for update in daemon.library.queries.query(request)][-1].result
-        assert last.peers_answered == 2
-        assert [hit.title for hit in last.hits] == ["Turbulence, new"]
+        results: list[QueryResult] = []
+
+        async def answers() -> int:
+            results.extend([update.result async for update in daemon.library.queries.query(request)])
+            return results[-1].peers_answered
+
+        # A query waits only briefly for the second peer.
+        await until_so("both to answer", answers, 2)
+        assert [hit.title for hit in results[-1].hits] == ["Turbulence, new"]
 
 
 async def test_each_factor_is_shown_and_its_weight_is_a_setting(tmp_path: Path) -> None:
@@ -118,7 +124,7 @@ async def test_a_phrase_that_only_a_text_could_show_is_marked_until_a_holder_ans
             return [(hit.title, hit.confirmed) for hit in updates[-1].result.hits]
 
         assert await confirmed('"boundary layer"', Scope.LOCAL) == [("Flow", False)]
-        assert await confirmed('"boundary layer"', Scope.EVERYONE) == [("Flow", True)]
+        await until_so("the answer", lambda: confirmed('"boundary layer"', Scope.EVERYONE), [("Flow", True)])
         assert await confirmed("boundary layer", Scope.LOCAL) == [("Flow", True)]
 
 

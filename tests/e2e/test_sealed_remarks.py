@@ -112,8 +112,8 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
             assert reply.reply_to == written.id
 
             remarks = "kind IN ('comment', 'rating', 'tagging')"
+            await until("all remarks", lambda: all(len(names(one, remarks)) == 4 for one in (anna, dora)))
             assert names(anna, remarks) == names(bruno, remarks)
-            assert len(names(anna, remarks)) == 4
             for words in (WORDS, REPLY, TAG):
                 assert on_disk(dora, words.encode())
             await in_step(o, peers=2)

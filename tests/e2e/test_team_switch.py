@@ -16,6 +16,14 @@ from tests.support.machines import befriend, key, meet, until_read, write
 from tests.support.titles import titles
 
 
+async def until_admin(person: Inside) -> None:
+    people = person.daemon.social.people
+    await until(
+        f"{person.name} to be an admin",
+        lambda: any(people.view.me in one.admins for one in people.view.circles.values()),
+    )
+
+
 async def test_members_who_get_no_changes_follow_the_founders_rosters(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -33,6 +41,7 @@ async def test_members_who_get_no_changes_follow_the_founders_rosters(
                 await a.social.circles.admin("aero", CircleRequest(("Dario",)))
             shown = await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
             assert {one.name for one in shown.outdated} == {"Chiara", "Dario"}
+            await until_admin(bruno)
             await b.social.people.block(key(dario))
             assert [one.code for one in await b.network.mirror.alerts()] == ["circle-blocked"]
             await b.social.circles.remove("aero", CircleRequest((key(dario),)))
@@ -57,6 +66,7 @@ async def test_changes_and_keys_survive_a_repair_or_come_back(tmp_path: Path, ta
             await befriend(anna, bruno)
             await a.social.circles.new("aero", CircleRequest(("Bruno",)))
             await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
+            await until_admin(bruno)
         with closing(sqlite3.connect(anna.folder / "pkn.db")) as db:
             [at] = db.execute(
                 "SELECT (rootpage - 1) * page_size FROM sqlite_master, pragma_page_size WHERE name = ?",
@@ -76,4 +86,5 @@ async def test_changes_and_keys_survive_a_repair_or_come_back(tmp_path: Path, ta
         async with bruno.running():
             await meet(anna, bruno)
             await until_read(anna, "Meanwhile")
+            await until_admin(anna)
             assert (await a.social.circles.circle("aero")).admin

@@ -15,7 +15,7 @@ def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:
         ben.connect(ann)
         cat.connect(ann)
         ann.pkn("trust", ben.id, "--yes")
-        wait_for("Ben to hold it", lambda: ben.titles("medlar") == ["Early"])
+        wait_for("Ben to hold it", lambda: ben.titles("medlar", "--local") == ["Early"])
 
         # Ben is told once who trusts him, and then what she published before he trusted her.
         [truster] = ben.pkn("news", "--peek")["trusting"]
@@ -30,4 +30,4 @@ def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:
         # After an untrust the next person gets the earlier items without a new one.
         ann.pkn("untrust", "Ben")
         ann.pkn("trust", cat.id, "--yes")
-        wait_for("Cat to hold it", lambda: cat.titles("medlar") == ["Early"])
+        wait_for("Cat to hold it", lambda: cat.titles("medlar", "--local") == ["Early"])

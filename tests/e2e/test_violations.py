@@ -32,6 +32,7 @@ async def test_a_violation_is_remembered_across_a_restart_and_forgotten_in_time(
             await link.send(m.Push(liar.hash_for(link), (b"no record",)))
             await until("the end of the connection", lambda: link.ended is not None)
             assert link.ended is not None and link.ended.code is CloseCode.BAD_RECORD
+            await until("its end at Ann's", lambda: not daemon.network.channel.links)
             assert "broke the protocol" in await refusal(liar, daemon)
             await honest.party.network.dial("127.0.0.1", daemon.network.channel.port)
         async with ann.running() as daemon:

@@ -21,6 +21,8 @@ def has_word(node: Node, word: str) -> bool:
     """Whether a term vector or a posting has the word."""
     [stem] = analyse(word, "en")
     with closing(sqlite3.connect(f"file:{node.home / 'pkn.db'}?mode=ro", uri=True)) as db:
+        # One snapshot: the daemon merges postings meanwhile.
+        db.execute("BEGIN")
         vectors = db.execute("SELECT length, tokens, stems, sizes FROM term_vector")
         if any(TermVector(*row).counts(frozenset({stem})) for row in vectors):
             return True
@@ -42,8 +44,8 @@ def test_friends_find_each_others_notes_by_every_word_until_they_are_taken_back(
         assert anna.titles("diary", "--local") == ["Diary", "Walks"]
         assert anna.titles("secretscript") == []
         wait_for("the text to be read", lambda: bruno.titles("quincebush", "--local") == ["Diary"])
-        assert bruno.titles("diary", "--local") == ["Diary", "Walks"]
-        assert bruno.titles("sourdough") == ["Bread"]
+        wait_for("the second note", lambda: bruno.titles("diary", "--local") == ["Diary", "Walks"])
+        wait_for("the page", lambda: bruno.titles("sourdough", "--local") == ["Bread"])
         wait_for("the page's source to go", lambda: bruno.titles("secretscript") == [])
 
         text = tmp_path / "diary.md"

@@ -25,7 +25,7 @@ from tests.support.machines import befriend, key, meet, until_read
 from tests.support.page import Browser
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
-from tests.support.sharing import until_titles
+from tests.support.sharing import rows, until_titles
 
 CLICK = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
 
@@ -65,6 +65,7 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     wings = (await write(anna, "Rules", folder="wings")).item
     tails = (await write(anna, "Rules", folder="tails")).item
     sharp = (await write(anna, "C# and CI/CD: notes", to="trusted")).item
+    await until("all three pages", lambda: rows(bruno, "SELECT count(*) FROM document") == {(3,)})
     await until_read(bruno, "Rules", "C# and CI/CD: notes")
     copied = f"http://127.0.0.1:41234/items/{wings}#text-spars"
     text = "[[rules|near]] [[wings/Rules#Main spar|far]] [path](../wings/rules.md)"

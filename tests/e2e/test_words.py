@@ -173,7 +173,7 @@ def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: Node, be
     trust_each_other(ann, ben)
     ben.connect(ann)
     item = ann.publish("# Hers\n\nwhortleberry", "--to", "public")
-    wait_for("Ben to have it", lambda: ben.titles("whortleberry") == ["Hers"])
+    wait_for("Ben to have it", lambda: ben.titles("whortleberry", "--local") == ["Hers"])
     refused = ben.run("retract", item, "--yes")
     assert "only its author can retract" in refused.stderr
     assert "pkn block" in refused.stderr
