@@ -11,7 +11,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, expect
 
-from tests.support.chromium import PASTE, Visit
+from tests.support.chromium import PASTE, Visit, slow_daemon
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.photos import photo
@@ -29,9 +29,7 @@ def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, No
         yield anna, bruno
 
 
-NEWS_MS = 20_000
 PHOTO_WIDTH = 64
-expect.set_options(timeout=NEWS_MS)
 
 
 def news_of(node: Node) -> list[dict[str, object]]:
@@ -51,7 +49,9 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         expect(page.get_by_role("heading", name="Starlings before the rain")).to_be_visible()
         expect(page.get_by_text("Bruno can read this.")).to_be_visible()
 
-        wait_for("the note to come", lambda: "Starlings before the rain" in bruno.titles("starlings"))
+        wait_for(
+            "the note to come", lambda: "Starlings before the rain" in bruno.titles("starlings", "--local")
+        )
         page = his.page
         # The page of the first day gives way by itself.
         expect(page.locator("#first")).to_have_count(0)
@@ -81,12 +81,14 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
         page = hers.page
         page.get_by_role("link", name="Write").click()
         page.get_by_label("Title").fill("A flock over the reeds")
+        # The toolbar appears with the script that takes pasted files.
+        expect(page.get_by_role("toolbar")).to_be_visible()
         page.get_by_label("Text, in Markdown").evaluate(PASTE, list(photo("PNG")))
         expect(page.locator("[data-shown] img")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
         page.get_by_role("button", name="Publish for Bruno").click()
         expect(page.get_by_role("img", name="flock")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
         # Nobody touches his page meanwhile.
-        expect(his.page.locator("#news")).to_contain_text("A flock over the reeds", timeout=NEWS_MS)
+        expect(his.page.locator("#news")).to_contain_text("A flock over the reeds")
 
 
 def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tuple[Node, Node]) -> None:
@@ -106,11 +108,11 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tup
         ]
         page.get_by_label("Your answer").fill("In trees.")
         page.get_by_role("button", name="Answer").click()
-        expect(hers.page.locator("#threads")).to_contain_text("In trees.", timeout=NEWS_MS)
+        expect(hers.page.locator("#threads")).to_contain_text("In trees.")
         page.locator("#threads").get_by_text("Edit").click()
         page.get_by_label("The new wording").fill("Aloft, in circles.")
         page.get_by_role("button", name="Change it").click()
-        expect(hers.page.locator("#threads")).to_contain_text("Aloft, in circles.", timeout=NEWS_MS)
+        expect(hers.page.locator("#threads")).to_contain_text("Aloft, in circles.")
         expect(hers.page.get_by_label("Your answer")).to_have_value("Half a thought")
 
         page.get_by_text("Add tags").click()
@@ -121,7 +123,7 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tup
         expect(page.get_by_label("Remove the tag birds")).to_be_visible()
         page.goto(home)
         expect(page.locator("#asked")).not_to_contain_text("swifts")
-        wait_for("the answer to be found", lambda: bool(bruno.query("aloft")))
+        wait_for("the answer to be found", lambda: bool(bruno.query("aloft", "--local")))
         page.goto(f"{home}search?q=aloft")
         expect(page.get_by_text("You answered: Aloft, in circles.")).to_be_visible()
 
@@ -134,7 +136,7 @@ def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: tuple[Node
         page.goto(f"{page.url}items/{item}/edit")
         page.get_by_label("Text, in Markdown").evaluate(PASTE, list(photo("PNG")))
         page.get_by_role("button", name="Publish the new version").click()
-        expect(page.locator("#note img")).to_have_js_property("naturalWidth", PHOTO_WIDTH, timeout=NEWS_MS)
+        expect(page.locator("#note img")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
     [picture] = anna.pkn("show", item)["links"]
     assert anna.pkn("show", picture)["audience"] == "private"
 
@@ -146,7 +148,7 @@ def test_markup_by_others_stays_text(chromium: Browser, friends: tuple[Node, Nod
     file.write_text(f"Nettles {markup}")
     item = bruno.pkn("publish", str(file), "--title", f"Nettles {markup}")["id"]
     bruno.pkn("comment", item, f"Nettles https://example.org/{markup}")
-    wait_for("the comment to come", lambda: any(hit["remarks"] for hit in anna.query("nettles")))
+    wait_for("the comment to come", lambda: any(hit["remarks"] for hit in anna.query("nettles", "--local")))
     with closing(Visit(chromium, anna)) as visit:
         home = visit.page.url
         for address in (f"items/{item}", "search?q=nettles", "who?q=nettles", f"people/{bruno.id}"):
@@ -173,7 +175,7 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
 def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> None:
     anna, bruno = friends
     shared = bruno.publish("# Dunes\n\nGrass holds them.", "--to", "public")
-    wait_for("the note to come", lambda: "Dunes" in anna.titles("dunes"))
+    wait_for("the note to come", lambda: "Dunes" in anna.titles("dunes", "--local"))
     with closing(Visit(chromium, anna)) as visit:
         visit.page.goto(f"{visit.page.url}items/{shared}")
         visit.page.get_by_text("Share", exact=True).first.click()
@@ -238,3 +240,38 @@ def test_results_follow_the_typed_words(chromium: Browser, friends: tuple[Node, 
         results.get_by_role("link", name="Nightjars").wait_for()
         field.fill("")
         results.wait_for(state="hidden")
+
+
+def test_the_arrow_waits_for_the_results_of_the_typed_words(
+    chromium: Browser, friends: tuple[Node, Node]
+) -> None:
+    anna, _ = friends
+    for title in ("Owls", "Larks"):
+        anna.publish(f"# {title}")
+    with closing(Visit(chromium, anna)) as visit:
+        field, results = visit.page.locator("[data-live]"), visit.page.locator(".found.live")
+        field.fill("owls")
+        expect(results).to_contain_text("Owls")
+        with slow_daemon(visit.page):
+            field.fill("larks")
+            field.press("ArrowDown")
+            expect(field).to_be_focused()
+        expect(results.get_by_role("link", name="Larks")).to_be_focused()
+
+
+def test_a_click_outlasts_a_comment_that_arrives(chromium: Browser, friends: tuple[Node, Node]) -> None:
+    anna, _ = friends
+    item = anna.publish("# Herons", "--to", "private")
+    anna.pkn("comment", item, "They stand still.")
+    with closing(Visit(chromium, anna)) as visit:
+        page = visit.page
+        page.goto(f"{page.url}items/{item}")
+        reply = page.locator("summary", has_text="Reply").first
+        reply.hover()
+        page.mouse.down()
+        anna.pkn("comment", item, "For hours.")
+        anna.pkn("edit", item, "--title", "Egrets")
+        expect(page.locator("#note")).to_contain_text("Egrets")
+        reply.hover()  # the new heading has moved it
+        page.mouse.up()
+        expect(page.get_by_label("Your reply").first).to_be_visible()

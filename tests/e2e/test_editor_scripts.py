@@ -8,13 +8,12 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-from tests.support.chromium import PASTE, Visit, go
+from tests.support.chromium import PASTE, Visit, go, slow_daemon
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, wait_for
 from tests.support.photos import photo
 
 pytestmark = pytest.mark.needs("chromium")
-expect.set_options(timeout=20_000)
 
 
 def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: Path) -> None:
@@ -69,3 +68,25 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         page.get_by_text("Make it a new text").click()
         expect(page.locator("#text")).to_have_value("By boat.")
         expect(page.locator("[name=to]:checked")).to_have_count(0)
+
+
+def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    with running(anna, bruno), closing(Visit(chromium, anna)) as visit:
+        anna.trust(bruno)
+        for title in ("Tide tables", "Trip"):
+            anna.publish(f"# {title}")
+        page, keys = visit.page, visit.page.keyboard
+        go(page, f"{page.url}write")
+        text, options = page.locator("#text"), page.get_by_role("option").filter(has=page.locator("bdi"))
+        for begun, offered, more, written in (
+            ("[[T", ["Trip", "Tide tables"], "id", "[[Tide tables]]"),
+            ("[[T", ["Trip", "Tide tables"], "ea", "[[Tea\n"),
+            ("@B", ["Bruno"], "ea", "@Bea\n"),
+            ("@B", ["Bruno"], "runo knows", "@Bruno knows\n"),
+        ):
+            text.fill(begun)
+            expect(options).to_contain_text(offered)
+            with slow_daemon(page):
+                keys.type(f"{more}\n")
+                expect(text).to_have_value(written)

@@ -9,12 +9,18 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Error, Page, sync_playwright
+from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
 
-from tests.support.harness import Node
+from tests.support.harness import WAIT_SECONDS, Node
+
+expect.set_options(timeout=WAIT_SECONDS * 1000)
 
 # Chromium itself would speak to its maker's hosts.
 _QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"]
+_HOLD = """() => {
+    const usual = fetch, released = new Promise((done) => (window.release = done));
+    window.fetch = (...request) => released.then(() => usual(...request));
+}"""
 PASTE = """(field, bytes) => {
     const data = new DataTransfer();
     data.items.add(new File([new Uint8Array(bytes)], "flock.png", { type: "image/png" }));
@@ -56,6 +62,14 @@ def go(page: Page, address: str) -> None:
             raise
         page.wait_for_load_state()
         page.goto(address)
+
+
+@contextmanager
+def slow_daemon(page: Page) -> Iterator[None]:
+    """Hold back what the page's scripts fetch, until the block ends."""
+    page.evaluate(_HOLD)
+    yield
+    page.evaluate("release()")
 
 
 class Visit:

@@ -16,8 +16,8 @@
     const words = isQuestion ? (title.value.trim() || text.value.trim()).slice(0, MOST_CHARS) : "";
     if (words === asked) return;
     asked = words;
-    const answer = words && (await fetch(`/complete/question?${new URLSearchParams({ q: words })}`));
-    const found = answer.ok ? await answer.text() : "";
+    const address = `/complete/question?${new URLSearchParams({ q: words })}`;
+    const found = words && (await fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => ""));
     if (words === asked) hints.innerHTML = found.trim();
   };
   form.addEventListener("input", () => {

@@ -4,6 +4,7 @@
 
 const field = document.querySelector("[data-live]");
 const main = document.querySelector("main");
+const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
 
 if (field) {
   // The page makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
@@ -21,6 +22,7 @@ if (field) {
   if (form) results.classList.remove("text");
   const began = field.value;
   let asking = false;
+  let wantsFirst = false;
 
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
@@ -28,8 +30,7 @@ if (field) {
     let rows = "";
     if (show) {
       // This machine answers alone: words half typed never leave it.
-      const answer = await fetch(`/search?part=list&q=${encodeURIComponent(words)}`);
-      rows = answer.ok ? await answer.text() : "";
+      rows = await textAt(`/search?part=list&q=${encodeURIComponent(words)}`);
     }
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
@@ -39,9 +40,12 @@ if (field) {
     status.textContent = list.children.length
       ? `${list.children.length} on this machine. Press Enter to ask the others too.`
       : "Nothing on this machine. Press Enter to ask the others.";
+    if (rows === null) status.textContent = "pkn sends no results just now.";
+    if (wantsFirst && field === document.activeElement) list.querySelector("h2 a")?.focus();
   };
   // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
   const look = (event) => {
+    wantsFirst = false;
     if (asking || event.isComposing) return; // half a Japanese word is no word yet
     asking = true;
     showFor(field.value.trimStart()).finally(() => (asking = false));
@@ -60,7 +64,8 @@ if (field) {
       field.value = began;
       field.focus();
       field.dispatchEvent(new Event("input"));
-    } else if (event.key === "ArrowDown" && (event.target === field || at >= 0)) links[at + 1]?.focus();
+    } else if (event.key === "ArrowDown" && event.target === field && asking) wantsFirst = true; // the list is for earlier words
+    else if (event.key === "ArrowDown" && (event.target === field || at >= 0)) links[at + 1]?.focus();
     else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || field).focus();
     else return;
     event.preventDefault();
@@ -77,7 +82,7 @@ if (followed) {
   const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
     typedIn(part) ||
-    part.querySelector("details[open]:not(.callout, .suggestion), :focus-visible, [aria-busy]") ||
+    part.querySelector("details[open]:not(.callout, .suggestion), :focus-visible, :active, [aria-busy]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.
@@ -104,9 +109,10 @@ if (followed) {
     if (data === followed.dataset.digest) return;
     followed.dataset.digest = data;
     const mine = ++asked;
-    const answer = await fetch(location.pathname);
-    const text = await answer.text();
-    if (answer.ok && mine === asked) take(new DOMParser().parseFromString(text, "text/html"));
+    const text = await textAt(location.pathname);
+    if (mine !== asked) return;
+    if (text) take(new DOMParser().parseFromString(text, "text/html"));
+    else followed.dataset.digest = ""; // the next event asks again
   };
   // Browsers open six connections to a host. So a tab asks for one digest when inbox.js tells of a change.
   let again = false;

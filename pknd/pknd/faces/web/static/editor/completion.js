@@ -3,7 +3,7 @@ import { element, inCodeBlock, lineStart, replace } from "./tools.js";
 
 const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![\p{L}\p{N}/`])@((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
 const popup = element("ul", { id: "completions", role: "listbox", ariaLabel: "Completions" });
-let open = null; // { field, choices, at }
+let open = null; // { field, now, choices, at, chosen }
 let asked = 0;
 
 function typed({ value, selectionStart, selectionEnd }) {
@@ -15,17 +15,28 @@ function typed({ value, selectionStart, selectionEnd }) {
   return null;
 }
 
-function close() {
-  asked++;
+const same = (one, other) => JSON.stringify(one) === JSON.stringify(other);
+
+function hide() {
   for (const name of ["aria-controls", "aria-activedescendant"]) open?.field.removeAttribute(name);
   open = null;
   popup.remove();
+}
+
+function close() {
+  asked++;
+  hide();
 }
 
 function select(at) {
   open.at = (at + open.choices.length) % open.choices.length;
   [...popup.children].forEach((row, index) => (row.ariaSelected = index === open.at));
   open.field.setAttribute("aria-activedescendant", popup.children[open.at].id);
+}
+
+function move(step) {
+  select(open.at + step);
+  open.chosen = open.choices[open.at];
 }
 
 function accept({ insert }) {
@@ -56,25 +67,40 @@ function placeAt(field, index) {
   copy.remove();
 }
 
+function show(field, now, choices) {
+  if (!choices.length) return hide();
+  // New rows would lose a click that has begun.
+  if (!same(choices, open?.choices)) {
+    popup.replaceChildren(...choices.map((one, index) =>
+      element("li", { id: `completion-${index}`, role: "option", onclick: () => accept(one) }, element("bdi", {}, one.label), " ", element("small", {}, one.detail ?? "")),
+    ));
+  }
+  // A late answer does not undo the arrow keys.
+  const chosen = same(now, open?.now) ? open.chosen : null;
+  open = { field, now, choices, chosen };
+  if (!popup.isConnected) document.querySelector("main").append(popup);
+  field.setAttribute("aria-controls", popup.id);
+  select(Math.max(0, choices.findIndex((one) => same(one, chosen))));
+  placeAt(field, now.start);
+}
+
+// Enter may come before the daemon's answer. Until then, only choices with the typed words stay.
+function stillFitting(now) {
+  if (open?.now.start !== now.start || open.now.source !== now.source) return [];
+  return open.choices.filter(({ label }) => ` ${label}`.toLowerCase().includes(` ${now.q}`.toLowerCase()));
+}
+
 async function offer({ target: field, isComposing }) {
   if (!field.matches("textarea[data-complete]") || isComposing) return;
   const now = field === document.activeElement && typed(field);
   if (!now) return close();
+  show(field, now, stillFitting(now));
   const mine = ++asked;
   const item = /^\/items\/(\w+)/.exec(field.form.getAttribute("action"))?.[1];
   const to = field.form.elements.to?.value ?? field.dataset.to;
   const query = new URLSearchParams({ q: now.q, ...(to && { to }), ...(item && { item }) });
   const choices = await fetch(`/complete/${now.source}?${query}`).then((answer) => answer.json()).catch(() => []);
-  if (mine !== asked) return;
-  if (!choices.length) return close();
-  open = { field, choices };
-  popup.replaceChildren(...choices.map((one, index) =>
-    element("li", { id: `completion-${index}`, role: "option", onclick: () => accept(one) }, element("bdi", {}, one.label), " ", element("small", {}, one.detail ?? "")),
-  ));
-  document.querySelector("main").append(popup);
-  field.setAttribute("aria-controls", popup.id);
-  select(0);
-  placeAt(field, now.start);
+  if (mine === asked) show(field, now, same(now, typed(field)) ? choices : []);
 }
 
 document.addEventListener("input", offer);
@@ -83,10 +109,11 @@ document.addEventListener("focusout", close);
 document.addEventListener("mousedown", (event) => (popup.contains(event.target) ? event.preventDefault() : close()));
 document.addEventListener("keydown", (event) => {
   if (!event.target.matches("textarea[data-complete]") || event.isComposing) return;
+  if (open && !same(open.now, typed(event.target))) close(); // the cursor has moved
   if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit();
   else if (["Escape", "ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return close();
-  else if (open && event.key === "ArrowDown") select(open.at + 1);
-  else if (open && event.key === "ArrowUp") select(open.at - 1);
+  else if (open && event.key === "ArrowDown") move(1);
+  else if (open && event.key === "ArrowUp") move(-1);
   else if (open && ["Enter", "Tab"].includes(event.key)) accept(open.choices[open.at]);
   else return;
   event.preventDefault();
