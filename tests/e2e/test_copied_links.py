@@ -21,8 +21,10 @@ def test_a_link_to_a_heading_opens_from_a_chat(chromium: Browser, tmp_path: Path
         visit = Visit(chromium, anna, permissions=["clipboard-read", "clipboard-write"])
         page, port = visit.page, urlsplit(visit.page.url).port
         page.goto(f"http://127.0.0.1:{port}/items/{item}")
+        # Keep the label, which would go after two seconds.
+        page.evaluate("() => { window.setTimeout = () => 0 }")
         page.locator(".copy-link").click()
-        expect(page.get_by_label("Copied")).to_be_visible(timeout=30_000)
+        expect(page.get_by_label("Copied")).to_be_visible()
         link = page.evaluate("navigator.clipboard.readText()")
         assert anna.pkn("show", link)["link"] == link.partition("#")[0]
 
@@ -34,9 +36,9 @@ def test_a_link_to_a_heading_opens_from_a_chat(chromium: Browser, tmp_path: Path
             one.page.route(chat, lambda route: route.fulfill(content_type="text/html", body=message))
             one.page.goto(chat)
             one.page.get_by_text("look").click()
-            expect(one.page.get_by_text("Ring twice.")).to_be_visible(timeout=30_000)
+            expect(one.page.get_by_text("Ring twice.")).to_be_visible()
         expect(page.locator("h2:target")).to_be_in_viewport()
         page.reload()
-        expect(page.get_by_text("Ring twice.")).to_be_visible(timeout=30_000)
+        expect(page.get_by_text("Ring twice.")).to_be_visible()
         plain.close()
         visit.close()

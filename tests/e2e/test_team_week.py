@@ -13,7 +13,7 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
 from tests.support.chromium import PASTE, Visit, chromium, go
-from tests.support.harness import WAIT_SECONDS, Node, running, wait_for
+from tests.support.harness import Node, running, wait_for
 
 __all__ = ["chromium"]
 
@@ -21,7 +21,6 @@ pytestmark = pytest.mark.needs("chromium")
 HANDBOOK = Path(__file__).parents[2] / "demo" / "handbook"
 AERO = "/circle?name=aero"
 TEXT = "textarea#text"
-WAIT_MS = WAIT_SECONDS * 1000
 
 
 def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
@@ -39,6 +38,9 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
             page.get_by_label("Were you invited?").fill(link)
             press(page, "Join")
             visit(page, AERO, "up to 50 euros")
+        # A link to a page that is still on its way would lead to the editor.
+        pages = len(list(HANDBOOK.rglob("*.md")))
+        wait_for("all pages", lambda: all(len(one.pkn("list")["items"]) == pages for one in nodes[2:]))
 
         edit_at_once(chiara, dario, anna)
         write_and_mention(chiara, dario)
@@ -100,7 +102,7 @@ def write_and_mention(chiara: Page, dario: Page) -> None:
     chiara.fill(TEXT, "Use epoxy.\n\n![[Wing repair]]")
     press(chiara, "Publish for aero")
 
-    expect(dario).to_have_title(re.compile(r"^\(\d\)"), timeout=WAIT_MS)
+    expect(dario).to_have_title(re.compile(r"^\(\d\)"))
     visit(dario, "/inbox", "mentioned you in Wing repair")
     follow(dario, "Wing repair")
     visit(dario, dario.url, "Use epoxy.", "these pages embed each other", "This diagram is not drawn")
@@ -125,7 +127,7 @@ def suggest_and_ask(dario: Page, bruno: Node) -> None:
     dario.fill("#title", "Who takes receipts?")
     read(dario, "Submit your receipts")
     press(dario, "Publish for aero")
-    wait_for("the question", lambda: "Who takes receipts?" in bruno.titles("receipts"))
+    wait_for("the question", lambda: "Who takes receipts?" in bruno.titles("receipts", "--local"))
     bruno.pkn("answer", "Who takes receipts?", "I do.")
     press(dario, "This solved it")
     read(dario, "Solved by Bruno")
@@ -171,7 +173,7 @@ def follow(page: Page, link: str) -> None:
 
 
 def read(page: Page, words: str) -> None:
-    expect(page.locator("main")).to_contain_text(words, timeout=WAIT_MS)
+    expect(page.locator("main")).to_contain_text(words)
 
 
 def visit(page: Page, address: str, *phrases: str) -> None:
@@ -192,7 +194,7 @@ def paste_picture(page: Page) -> None:
 
 def see_pictures(page: Page, count: int) -> None:
     pictures = page.locator(".prose img")
-    expect(pictures).to_have_count(count, timeout=WAIT_MS)
+    expect(pictures).to_have_count(count)
     for picture in pictures.all():
         picture.scroll_into_view_if_needed()
-        expect(picture).not_to_have_js_property("naturalWidth", 0, timeout=WAIT_MS)
+        expect(picture).not_to_have_js_property("naturalWidth", 0)

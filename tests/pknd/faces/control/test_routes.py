@@ -21,6 +21,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.control.requests import BODY_BYTES, TEXT_BODY_BYTES
 from tests.pknd.faces.control.conftest import Server
+from tests.support.inside import DEADLINE_SECONDS
 
 
 async def test_status_has_the_documented_keys(server: Server) -> None:
@@ -196,22 +197,22 @@ async def test_what_fails_on_the_way_is_the_last_line(server: Server) -> None:
 async def test_a_client_that_goes_away_ends_the_work(server: Server, path: str, body: object) -> None:
     server.script.held = asyncio.Event()
     asking = asyncio.create_task(server.call("POST", path, json=body))
-    await asyncio.wait_for(server.script.begun.wait(), 5)
+    await asyncio.wait_for(server.script.begun.wait(), DEADLINE_SECONDS)
     asking.cancel()
-    await asyncio.wait_for(server.script.ended.wait(), 5)
+    await asyncio.wait_for(server.script.ended.wait(), DEADLINE_SECONDS)
     assert not server.script.finished.is_set()
 
 
 async def test_a_client_that_goes_away_does_not_halve_an_act(server: Server) -> None:
     server.script.held = asyncio.Event()
     asking = asyncio.create_task(server.call("POST", "/v1/items", json={"text": "x"}))
-    await asyncio.wait_for(server.script.begun.wait(), 5)
+    await asyncio.wait_for(server.script.begun.wait(), DEADLINE_SECONDS)
     asking.cancel()
     await asyncio.wait((asking,))
     # A second connection's answer comes after the server has seen the first one's end.
     await server.call("GET", "/v1/status")
     server.script.held.set()
-    await asyncio.wait_for(server.script.finished.wait(), 5)
+    await asyncio.wait_for(server.script.finished.wait(), DEADLINE_SECONDS)
 
 
 async def test_content_comes_as_bytes_with_its_type_and_a_harmless_name(server: Server) -> None:

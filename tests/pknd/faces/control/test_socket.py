@@ -26,6 +26,7 @@ from pknd.faces.control.server import SocketUnusable, bind, serving
 from pknd.faces.services import Services
 from pknd.storage.home import Home, open_home
 from tests.pknd.faces.control.conftest import Script, Server
+from tests.support.inside import DEADLINE_SECONDS
 
 NOBODY = 65_534
 # The interpreter may lie where another user cannot read it: the child becomes that user once it runs.
@@ -187,7 +188,7 @@ async def test_streams_do_not_hold_up_the_end(home: Home, services: Services, sc
         async with serving(home, services):
             following = await client.get("http://pkn/v1/log?lines=0&follow=1")
             asking = await client.post("http://pkn/v1/query", json={"query": "x"})
-            await asyncio.wait_for(script.begun.wait(), 5)
+            await asyncio.wait_for(script.begun.wait(), DEADLINE_SECONDS)
             started = time.monotonic()
         assert time.monotonic() - started < 2
         assert script.ended.is_set()
@@ -199,7 +200,7 @@ async def test_garbage_on_the_socket_harms_nobody_else(server: Server) -> None:
     for garbage in (b"\x16\x03\x01" + bytes(200), b"GET\r\n\r\n", b"GET /" + b"a" * 100_000 + b"\r\n\r\n"):
         reader, writer = await asyncio.open_unix_connection(str(server.home.socket))
         writer.write(garbage)
-        await asyncio.wait_for(reader.read(), 5)
+        await asyncio.wait_for(reader.read(), DEADLINE_SECONDS)
         writer.close()
         await writer.wait_closed()
     assert (await server.call("GET", "/v1/status"))[0] == 200

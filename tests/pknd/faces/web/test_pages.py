@@ -141,6 +141,13 @@ async def test_a_player_gets_the_part_that_it_asks_for(
         assert await answer.read() == bytes(range(10))
 
 
+@pytest.fixture
+def any_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Another test would take the usual port during a restart."""
+    monkeypatch.setattr("pknd.faces.web.page.PAGE_PORT", 0)
+
+
+@pytest.mark.usefixtures("any_port")
 async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, browser: Browser) -> None:
     await anna.daemon.faces.browser.stop()
     again = await anna.daemon.faces.browser.open()
@@ -249,8 +256,10 @@ async def test_a_text_with_a_password_can_be_published_all_the_same(browser: Bro
 
 
 async def test_an_invitation_is_made_shown_and_accepted(
-    anna: Inside, browser: Browser, tmp_path: Path
+    anna: Inside, browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # A try in the background must not come between Bruno's start and the second form.
+    monkeypatch.setattr("pknd.network.invitations.joining.FIRST_PAUSE_SECONDS", 300)
     status, page = await browser.send("/invitations", name="Bruno")
     assert status == 200
     assert "Invite Bruno" in page

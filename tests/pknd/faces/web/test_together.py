@@ -16,17 +16,16 @@ from tests.support.inside import until_so
 from tests.support.page import Browser, browser_of
 
 
-async def arrived(daemon: Daemon, title: str) -> str:
-    async def ids() -> list[str]:
-        return [
-            one.item for one in (await daemon.library.items.listed(ListFilter())).items if one.title == title
-        ]
+async def ids(daemon: Daemon, title: str) -> list[str]:
+    return [one.item for one in (await daemon.library.items.listed(ListFilter())).items if one.title == title]
 
+
+async def arrived(daemon: Daemon, title: str) -> str:
     async def count() -> int:
-        return len(await ids())
+        return len(await ids(daemon, title))
 
     await until_so(title, count, 1)
-    return (await ids())[0]
+    return (await ids(daemon, title))[0]
 
 
 async def words(browser: Browser, address: str) -> str:
@@ -78,6 +77,11 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
         write(folder, {"new.md": "# New"})
         assert (await seen(ben, await arrived(ben, "New"))).kind == "page"
         page, text = await arrived(ben, "Rye"), TEXT
+
+        async def kind() -> str:
+            return (await seen(ben, page)).kind
+
+        await until_so("the page", kind, "page")
         for turn in (1, 2):
             text = text.replace("Bake", "Bake well")
             await bens.send(f"/items/{page}/edit", title="Rye", text=text)
@@ -102,6 +106,7 @@ async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle
         [confirmed] = re.findall(r'name="plan" value="(\w+)"', plan)
         await anns.send(address, to="team", kind=kind, plan=confirmed)
         shared = await arrived(ann, "Plan")
+        await until_so("the page", lambda: ids(ben, "Plan"), [shared])
         await reads(ben, shared, "Soon.")
         assert (await bens.get(f"/items/{shared}/edit"))[0] == 200
 

@@ -9,11 +9,12 @@ from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.records.ids import did_key
 from tests.support.authoring import seen
-from tests.support.inside import Inside
+from tests.support.inside import DEADLINE_SECONDS, Inside
 from tests.support.page import browser_of, published
 
 
-async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path):
+async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkeypatch):
+    monkeypatch.setattr("pknd.faces.web.welcome._FRONT_PAGE_SECONDS", DEADLINE_SECONDS)
     anna, new = Inside("Anna", tmp_path), Inside("new", tmp_path)
     new.settings = {"web": "true"}
     async with new.running():
