@@ -61,6 +61,8 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
         comment = await b.library.remarks.comment(his, CommentRequest("Rash words."))
         await until_titles({"His", "Hers"}, anna, bruno, xenia)
         await until("the comment", lambda: bool(rows(xenia, comments)))
+        # Outside the circle she knows his name only from his profile.
+        await until("Bruno's name", lambda: bruno.env.keys.author in x.social.people.view.names)
         await a.social.circles.remove("team", CircleRequest(("Xenia",)))
         await until(
             "all to learn it", lambda: not (b.social.people.view.companions or x.social.people.view.circles)

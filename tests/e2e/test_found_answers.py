@@ -20,11 +20,13 @@ def test_a_question_is_found_by_its_answer_until_that_is_taken_back(tmp_path: Pa
         # To people whom she does not know Anna passes on nothing that others wrote.
         trust_each_other(anna, chiara)
         question = anna.pkn("ask", QUESTION, "--to", "public")["id"]
-        wait_for("the question to come", lambda: bruno.titles("dimples") == chiara.titles("dimples") != [])
+        for node in (bruno, chiara):
+            wait_for(f"the question to come to {node.name}", partial(_holds_question, node, "dimples"))
         assert chiara.titles("turbulent") == []
         answer = bruno.pkn("answer", question, "The turbulent air stays close to the ball.")["id"]
 
-        wait_for("the question to be found", lambda: chiara.titles("turbulence") == [QUESTION])
+        for node in (anna, chiara):
+            wait_for(f"{node.name} to find the question", partial(_holds_question, node, "turbulence"))
         [hit] = chiara.query("turbulence")
         [remark] = hit["remarks"]
         assert (remark["id"], remark["author"], remark["distance"]) == (answer, bruno.id, 2)
@@ -41,6 +43,10 @@ def test_a_question_is_found_by_its_answer_until_that_is_taken_back(tmp_path: Pa
             wait_for(f"{node.name} to find nothing", partial(_finds_nothing, node, "turbulence"))
             assert node.titles("dimples") == [QUESTION]
         assert anna.pkn("news", "--peek")["lines"] == []
+
+
+def _holds_question(node: Node, word: str) -> bool:
+    return node.titles(word, "--local") == [QUESTION]
 
 
 def _finds_nothing(node: Node, word: str) -> bool:

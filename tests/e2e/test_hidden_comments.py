@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_protocol.control.feeds import FeedChoice
@@ -27,7 +28,11 @@ WORDS = [b"qqtitle", b"qqless", b"qqtag", b"qqplan", b"qqhtml", b"qqlong", b"qqp
 
 
 def words_in(folder: Path) -> list[bytes]:
-    data = b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
+    data = b""
+    for path in filter(Path.is_file, folder.rglob("*")):
+        # A running daemon renames the blocks and backups that it has finished.
+        with suppress(FileNotFoundError):
+            data += path.read_bytes()
     return [word for word in WORDS if word in data]
 
 

@@ -24,8 +24,8 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
 from pknd.network.channel.link import Link
 from tests.support.harness import PKN
-from tests.support.inside import Inside, until
-from tests.support.party import LOOPBACK, Party
+from tests.support.inside import DEADLINE_SECONDS, Inside, until
+from tests.support.party import LOOPBACK, Party, _Handlers
 from tests.support.people import Person
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME, invalid_records
 
@@ -118,7 +118,7 @@ def known(daemon: Inside) -> set[bytes]:
 
 async def told(link: Link) -> CloseCode:
     """Why the daemon ended the connection."""
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE_SECONDS):
         await link.wait_over()
     assert link.ended is not None
     assert link.ended.by_peer
@@ -131,7 +131,7 @@ def reason(link: Link) -> str:
 
 async def is_served(witness: Party, daemon: Inside, record: Record) -> bool:
     link = witness.network.links[daemon.env.keys.device]
-    reply = await link.request(m.Fetch((record.id,)), timeout_s=5)
+    reply = await link.request(m.Fetch((record.id,)), timeout_s=DEADLINE_SECONDS)
     return isinstance(reply, m.Records) and record.block in reply.blocks
 
 
@@ -190,7 +190,7 @@ async def test_records_of_later_versions_and_far_times_are_refused_and_the_conne
             "about an invalid key": (dag_cbor_cid(vouch),),
         }
         assert known(daemon) & {ahead.id, tomorrow.id} == {tomorrow.id}
-        assert await link.request(m.Ping(), timeout_s=5) == m.Pong()
+        assert await link.request(m.Ping(), timeout_s=DEADLINE_SECONDS) == m.Pong()
         assert await is_served(witness, daemon, tomorrow)
 
 
@@ -301,10 +301,21 @@ async def test_a_manifest_that_unfolds_without_bound_is_not_followed(tmp_path: P
         assert await is_served(witness, daemon, record)
 
 
-async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_nothing(tmp_path: Path) -> None:
+async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     chunks = [bytes([number]) * BLOCK_BYTES for number in range(2)] + [b"the end"]
     root, manifests = build_tree([ManifestEntry(raw_cid(chunk), len(chunk)) for chunk in chunks])
     blocks = dict(manifests) | {raw_cid(chunk): chunk for chunk in chunks}
+    give = _Handlers.block
+
+    async def in_order(handlers: _Handlers, link: Link, cid: Cid) -> bytes | None:
+        # Two chunks travel at once, and the false one must not overtake the first.
+        if cid == raw_cid(chunks[1]):
+            await until("the first chunk", lambda: (raw_cid(chunks[0]),) in kept(daemon))
+        return await give(handlers, link, cid)
+
+    monkeypatch.setattr(_Handlers, "block", in_order)
     async with meeting(tmp_path) as (daemon, mallory, witness):
         link = await introduced(mallory, daemon)
         size = sum(map(len, chunks))
@@ -343,7 +354,7 @@ async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(t
         await daemon.daemon.social.people.trust(did_key(mallory.author), petname=None)
         link = await introduced(mallory, daemon)
         await push(mallory, link, daemon, share.block)
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(DEADLINE_SECONDS):
             await cut_off.wait()
         await until("the shared item", lambda: item.id in known(daemon))
         assert not link.closed

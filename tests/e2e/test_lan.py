@@ -47,7 +47,7 @@ def test_a_host_with_a_new_address_on_another_network_is_met_again(tmp_path: Pat
             wait_for("Anna and Bruno to meet", lambda: anna.online() == bruno.online() == 1)
             trust_each_other(anna, bruno, chiara)
             anna.publish("# Swifts\n\nSwifts sleep on the wing.", "--to", "public")
-            wait_for("the note to come to Bruno", lambda: bruno.titles("swifts") == ["Swifts"])
+            wait_for("the note to come to Bruno", lambda: bruno.titles("swifts", "--local") == ["Swifts"])
             bruno.host.join(second)
             bruno.host.give_address("10.73.2.2")
             # Within 15 s the change is noticed, announced and dialled; what Bruno holds he carries there.

@@ -21,7 +21,7 @@ from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from tests.support.harness import Node, running, trust_each_other, wait_for
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.machines import another_machine, befriend, join, meet, until_read
 
 MANY = 70
@@ -181,7 +181,7 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
         await join(laptop, anna)
         async with laptop.running():
             await meet(laptop, anna)
-            assert await links(laptop) == own
+            await until_so("the private links", lambda: links(laptop), own)
     backup, now = tmp_path / "backup", anna.now()
     make_backup(home, backup, with_files=True, now=now, random_bytes=os.urandom, progress=lambda *_: None)
     restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)

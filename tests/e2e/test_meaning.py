@@ -7,7 +7,7 @@ import random
 import shutil
 import threading
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -83,8 +83,13 @@ async def until_alert(person: Inside, words: str) -> None:
 
 
 def workers() -> list[psutil.Process]:
-    alive = (one for one in psutil.Process().children() if one.status() != psutil.STATUS_ZOMBIE)
-    return [one for one in alive if "pknd.formats.embedding.process" in one.cmdline()]
+    found = []
+    for one in psutil.Process().children():
+        # A child may end at any moment.
+        with suppress(psutil.NoSuchProcess):
+            if one.status() != psutil.STATUS_ZOMBIE and "pknd.formats.embedding.process" in one.cmdline():
+                found.append(one)
+    return found
 
 
 @needs_model

@@ -85,6 +85,10 @@ class Newcomer:
         assert isinstance(peers, list)
         return other.name in [peer["name"] for peer in peers]
 
+    def holds(self, title: str) -> bool:
+        items = pkn_client.connect(self.folder / "data" / "pkn").get("/v1/items")["items"]
+        return title in [item["title"] for item in items]
+
 
 @pytest.fixture
 def newcomers(tmp_path: Path) -> Iterator[list[Newcomer]]:
@@ -108,6 +112,7 @@ def test_from_installation_to_a_hit_from_another_machine_in_five_commands_each(
     (vera.folder / "tides.md").write_text("# The rule of twelfths\n\nHow fast the tide rises by the hour.\n")
     vera.types("pkn", "publish", "tides.md", "--to", "public")
     wait_for("the two to have met", lambda: vera.met(wim) and wim.met(vera))
+    wait_for("the note to come", lambda: wim.holds("The rule of twelfths"))
     shown = wim.types("pkn", "query", "how", "fast", "does", "the", "tide", "rise")
     assert "The rule of twelfths" in shown
     assert "Vera" in shown and "stranger" in shown

@@ -82,7 +82,7 @@ def test_news_are_told_once_also_after_a_restart_and_go_with_what_was_taken_back
         cat.publish("# Of a stranger\n\nKeels.\n", "--to", "public")
         ann.publish("# My own\n\nKeels.\n")
         wait_for("Ben's items", lambda: len(peek(ann)) == 2)
-        wait_for("Cat's too", lambda: len(ann.titles("keels")) == 3)
+        wait_for("Cat's too", lambda: len(ann.titles("keels", "--local")) == 3)
         assert told(peek(ann)) == [("published", "Bread"), ("published", "Keels")]
         assert ann.pkn("status")["news"] == 2
         assert "news" in ann.run("status").stdout
@@ -169,12 +169,20 @@ def test_matches_are_printed_as_they_come_from_here_and_from_elsewhere(tmp_path:
         ):
             for stream in (phrase, filtered):
                 assert "watching" in stream.err.get(timeout=SECONDS)
+
+            def is_watching() -> bool:
+                # With --json the command does not say when it is ready.
+                ann.publish("# Probe\n\nA keel.\n")
+                return not words.out.empty()
+
+            wait_for("a first match", is_watching)
+            matches = (one for one in map(json.loads, iter(words.line, None)) if one["title"] != "Probe")
             ann.publish("# Own\n\nMy keel, whose moment of righting is small.\n")
-            own = json.loads(words.line())
+            own = next(matches)
             assert (own["title"], own["trust"]) == ("Own", "self")
             ben.publish("# Bread on a keel\n\nbread\n")
             ben.publish(KEEL, "--tag", "boats/racing")
-            assert json.loads(words.line())["title"] == "Keels"
+            assert next(matches)["title"] == "Keels"
             # The text of the own note was at hand, and refuted the phrase.
             line = phrase.line()
             assert "Ben published Keels" in line
@@ -204,6 +212,7 @@ def test_saved_questions_stay_and_their_matches_are_news(tmp_path: Path) -> None
         ben.publish(BREAD, "--to", "public")
         ann.connect(ben)
         wait_for("the match", lambda: told(peek(ann)) == [("match", "Keels")])
+        wait_for("Ben's name", lambda: peek(ann)[0]["item"]["author_name"] == "Ben")
         [one] = ann.pkn("watch", "list")["watches"]
         assert (one["name"], one["query"], one["new"]) == ("boats", "keel", 1)
         listed = ann.run("watch", "list").stdout

@@ -90,8 +90,11 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
         for link in (to_ann, to_ben):
             await link.close(CloseCode.GOING_AWAY, "until later")
             await link.wait_over()
-        to_ann, to_ben = await dial(c, a), await dial(c, b)
+        for other in (a, b):
+            await dial(c, other)
         await in_step(c, peers=2)
+        # The daemons dial again too, and the later connection may be the one that stays.
+        to_ann, to_ben = (c.network.channel.links[one.env.keys.device] for one in (ann, ben))
 
         names = sealed_names(ann, besides=c.social.people.view.me)
         assert len(names["records"]) >= 5

@@ -16,17 +16,15 @@ from pkn_protocol.control.folders import PAUSED, FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.control.remarks import CommentRequest
 from pknd.base.errors import DomainError
-from pknd.social.people.recovery_writer import is_written
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import backups
-from pknd.storage.store.social.recovery import own_recovery_records
 from tests.support.harness import Node, running
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
 from tests.support.page import Browser
-from tests.support.sharing import rows
+from tests.support.sharing import rows, until_state_is_kept
 from tests.support.titles import titles
 
 YEAR_MS = 365 * 86_400_000
@@ -78,7 +76,7 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             assert (await browser.send("/review", digest=seen))[0] == 409
             seen = (await anna.daemon.faces.review.review()).digest
             assert "Nothing waits" in (await browser.send("/review", digest=seen))[1]
-            await until_read(bruno, "Peas")
+            await until_read(bruno, "Kale", "Leek", "Peas")
             assert titles(bruno) == {"Kale", "Leek", "Peas"}
         async with anna.running():
             assert not await is_paused(anna)
@@ -154,18 +152,12 @@ async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: s
 async def test_a_home_that_was_copied_back_pauses_when_a_friend_knows_more(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running():
-        me = anna.env.keys.author
+        pass
     shutil.copytree(anna.folder, tmp_path / "copy")
     async with bruno.running():
         async with anna.running():
             await befriend(anna, bruno)
-            await until_so(
-                "the state to be written", lambda: anna.env.store.read(lambda db: is_written(db, me)), True
-            )
-            await until(
-                "Bruno to keep it",
-                lambda: bool(bruno.env.store.read_now(lambda db: own_recovery_records(db, me))),
-            )
+            await until_state_is_kept(anna, bruno)
         anna.folder = tmp_path / "copy"
         async with anna.running():
             await meet(anna, bruno)

@@ -78,10 +78,14 @@ async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
 
 async def test_a_word_that_a_peer_has_is_no_typing_error(daemon):
     ben = Liar("ben")
-    async with linked(ben, daemon):
-        ben.records = [ben.note("Expnses the band", time=1_700_000_000_000)]
+    ben.records = [ben.note("Expnses the band", time=1_700_000_000_000)]
+
+    async def answered():
         result = await ask(daemon, "expnses", scope=Scope.EVERYONE)
-    assert ([hit.title for hit in result.hits], result.corrected) == (["Expnses the band"], ())
+        return [hit.title for hit in result.hits], result.corrected
+
+    async with linked(ben, daemon):
+        await until_so("an answer in time", answered, (["Expnses the band"], ()))
 
 
 async def test_compounds_are_found_as_one_word_and_as_two(daemon):
@@ -119,6 +123,7 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
     assert (await ask(daemon, "zeppelin")).complete
     ben = Liar("ben")
     async with linked(ben, daemon):
+        await until("the connection", lambda: ben.party.device in daemon.network.channel.links)
         await daemon.social.people.trust(did_key(ben.party.author), petname="Ben")
         result = await ask(daemon, "zeppelin")
         assert (result.arriving, result.complete) == (True, False)

@@ -39,7 +39,7 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
         connect(ann, ben, cat)
         trust_each_other(*nodes)
         item = ann.publish(PAGE, "--kind", "page", "--to", "public")
-        wait_for_all((ben, cat), "have the page", lambda node: node.titles("sourdough") != [])
+        wait_for_all((ben, cat), "have the page", lambda node: node.titles("sourdough", "--local") != [])
         assert text(ben, item) == text(cat, item) == PAGE
 
         # Their ports are new ones then: each is alone.

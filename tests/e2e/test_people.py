@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -15,13 +16,15 @@ SECRET = "The walnut ledger lies under the third zinnia."
 def test_a_newcomer_who_trusts_nobody_finds_public_items_within_five_seconds(tmp_path: Path) -> None:
     old, new = Node("Old", tmp_path, mdns=True), Node("New", tmp_path, mdns=True)
     with running(old):
-        old.publish("# Tides\n\nThe rule of twelfths for planning.", "--to", "public")
+        item = old.publish("# Tides\n\nThe rule of twelfths for planning.", "--to", "public")
         began = time.monotonic()
         with running(new):
             wait_for(
                 "the hit", lambda: "Tides" in new.titles("twelfths"), seconds=5 - (time.monotonic() - began)
             )
-            [hit] = new.query("twelfths")
+            wait_for("it to be stored", lambda: new.run("show", item, "--local").returncode == 0)
+            # Daemons of other tests are found too.
+            [hit] = [hit for hit in new.query("twelfths") if hit["id"] == item]
             assert (hit["trust"], hit["distance"]) == ("none", None)
             assert hit["author_claimed"] is True
             shown = new.run("query", "twelfths").stdout
@@ -99,9 +102,9 @@ def test_a_new_version_takes_the_place_of_the_one_before_on_all_machines(tmp_pat
         ben.connect(ann)
         trust_each_other(ann, ben)
         item = ann.publish("# Recipe\n\nten eggs", "--to", "public")
-        wait_for("Ben to have it", lambda: ben.titles("eggs") == ["Recipe"])
+        wait_for("Ben to have it", lambda: ben.titles("eggs", "--local") == ["Recipe"])
         ann.pkn("edit", item, "-", text="# Recipe\n\ntwelve partridges")
-        wait_for("Ben to have the new one", lambda: ben.titles("partridges") == ["Recipe"])
+        wait_for("Ben to have the new one", lambda: ben.titles("partridges", "--local") == ["Recipe"])
         assert ben.titles("eggs") == []
         assert [version["head"] for version in ben.pkn("history", item)["versions"]] == [True, False]
         with pytest.raises(CommandFailed):
@@ -114,7 +117,7 @@ def test_what_was_stored_is_there_after_a_restart_and_peers_find_each_other_agai
         ben.connect(ann)
         trust_each_other(ann, ben)
         ann.publish("# Kept\n\nelderflower", "--to", "public")
-        wait_for("Ben to have it", lambda: ben.titles("elderflower") == ["Kept"])
+        wait_for("Ben to have it", lambda: ben.titles("elderflower", "--local") == ["Kept"])
         assert ben.stop() < 2.0
         ben.start()
         wait_for("the connection", lambda: ben.online() == 1)
@@ -132,11 +135,11 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
             ann.publish(f"# Public {number}\n\ngooseberry", "--to", "public")
         ann.publish("# Sealed\n\ngooseberry")
         gone = ann.publish("# Gone\n\ngooseberry", "--to", "public")
-        wait_for("Ben to have all", lambda: len(ben.titles("gooseberry")) == 7)
-        wait_for("Cat to have the public ones", lambda: len(cat.titles("gooseberry", "--everyone")) == 6)
+        wait_for("Ben to have all", lambda: len(ben.titles("gooseberry", "--local")) == 7)
+        wait_for("Cat to have the public ones", lambda: len(cat.titles("gooseberry", "--local")) == 6)
         ann.pkn("retract", gone, "--yes")
-        wait_for("the retraction", lambda: len(ben.titles("gooseberry")) == 6)
-        wait_for("the retraction", lambda: len(cat.titles("gooseberry")) == 5)
+        wait_for("the retraction", lambda: len(ben.titles("gooseberry", "--local")) == 6)
+        wait_for("the retraction", lambda: len(cat.titles("gooseberry", "--local")) == 5)
         ben.pkn("block", cat.id)
         wait_for("Ben to keep Ann's own state", lambda: ann.is_remembered_by(ben))
         wait_for("Cat to keep it", lambda: ann.is_remembered_by(cat))
@@ -170,9 +173,16 @@ def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> Non
         trust_each_other(ben, cat)
         cat.publish("# Far away\n\nThe medlar is eaten when it is bletted.", "--to", "public")
         cat.publish("# Not for all\n\nThe medlar tree by the wall.")
-        wait_for("Ben to have both", lambda: len(ben.titles("medlar")) == 2)
+        wait_for("Ben to have both", lambda: len(ben.titles("medlar", "--local")) == 2)
         assert ann.titles("medlar", "--local") == []
-        [hit] = ann.query("medlar")
+        hits: list[dict[str, Any]] = []
+
+        def is_answered() -> bool:
+            hits.extend(ann.query("medlar"))
+            return bool(hits)
+
+        wait_for("an answer in time", is_answered)
+        [hit] = hits
         assert hit["title"] == "Far away"
         assert hit["trust"] == "none"
         assert ann.titles("medlar", "--local") == []
