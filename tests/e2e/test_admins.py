@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from tests.support import machines
-from tests.support.inside import until
+from tests.support.inside import Inside, until, until_so
 from tests.support.links import on_disk
 from tests.support.machines import another_machine, befriend, key, meet, until_read, write
 from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
@@ -31,7 +31,14 @@ STRANGERS = [did_key(AuthorId(Ed25519Key.from_seed(number.to_bytes(32)).public))
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
     async with open_office(tmp_path) as opened:
+        for member in opened.people[1:3]:
+            await until_read(member, "Handbook")
         yield opened
+
+
+async def until_size(at: Inside, size: int) -> None:
+    people = at.daemon.social.people
+    await until(f"{size} people", lambda: [len(one.people) for one in people.view.teams.values()] == [size])
 
 
 async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_gone(
@@ -125,7 +132,11 @@ async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again
     await meet(dario, chiara)
     await until_members(dario)
     await bruno.daemon.network.changes.compare(*bruno.daemon.social.people.view.teams)
-    assert [one.name for one in (await circles(bruno).circle("aero")).voided] == ["Dario"]
+
+    async def voided() -> list[str]:
+        return [one.name for one in (await circles(bruno).circle("aero")).voided]
+
+    await until_so("the voided guest", voided, ["Dario"])
     await circles(bruno).add("aero", CircleRequest(("Dario",)))
     await write(bruno, "Welcome", "aero")
     await until("the new note", lambda: "Welcome" in titles(dario))
@@ -139,6 +150,8 @@ async def test_a_restored_admin_admits_nobody_before_comparing(office: Office, t
     await office.start(anna)
     await meet(anna, bruno)
     await anna.daemon.network.invitations.remove(1)
+    people = bruno.daemon.social.people
+    await until("the link's end", lambda: not any(one.open_links(0) for one in people.view.teams.values()))
     await office.stop(anna, bruno, chiara)
     anna.folder = tmp_path / "copy"
     await office.start(anna)
@@ -167,6 +180,7 @@ async def test_a_stolen_machine_of_the_founder_takes_only_the_thiefs_guests_alon
     await office.start(laptop)
     await meet(laptop, bruno)
     await until_read(laptop, "Handbook")
+    await until_size(laptop, 3)
     stolen = anna.now()
     await join(dario, office.link)
     await circles(anna).admin("aero", CircleRequest(("Dario",)))
@@ -194,17 +208,20 @@ async def test_a_member_makes_a_key_without_an_admin_after_losing_a_machine(offi
     await office.start(bruno)
     await meet(bruno, chiara)
     await until("the note", lambda: "Afterwards" in titles(bruno))
-    assert bruno.daemon.social.people.view.removed and not can_open(laptop, chiara)
+    await until("the removal", lambda: bool(bruno.daemon.social.people.view.removed))
+    assert not can_open(laptop, chiara)
 
 
 async def test_a_circle_takes_500_people_and_no_more(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
     await circles(bruno).add("aero", CircleRequest(tuple(STRANGERS[3:])))
+    await until_size(anna, 500)
     with pytest.raises(DomainError, match="at most 500"):
         await circles(anna).add("aero", CircleRequest((STRANGERS[0],)))
     with pytest.raises(DomainError, match="is full"):
         await join(dario, office.link)
     await circles(anna).remove("aero", CircleRequest((STRANGERS[3],)))
+    await until_size(bruno, 499)
     await befriend(bruno, dario)
     await circles(bruno).add("aero", CircleRequest(("Dario",), past=True))
     await until_read(dario, "Handbook")

@@ -19,7 +19,7 @@ from pknd.social.trust.circles import sign_grants
 from pknd.social.trust.named_circles import take_rosters
 from pknd.storage.store.social.circles import epochs
 from tests.support import machines
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, key, meet, until_read, write
 from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
 from tests.support.titles import titles
@@ -30,13 +30,24 @@ DAY_MS = 24 * 3_600_000
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
     async with open_office(tmp_path) as opened:
+        for member in opened.people[1:3]:
+            await until_read(member, "Handbook")
         yield opened
 
 
+async def until_changes(at: Inside) -> None:
+    await until("the changes", lambda: bool(at.daemon.social.people.view.teams))
+
+
 async def compare(one: Inside, other: Inside) -> None:
+    async def is_done() -> bool:
+        # A connection that is replaced meanwhile compares nothing.
+        done = await one.daemon.network.changes.compare(*one.daemon.social.people.view.teams)
+        return other.env.keys.author in done
+
     await meet(one, other)
-    await until("the changes", lambda: bool(one.daemon.social.people.view.teams))
-    await one.daemon.network.changes.compare(*one.daemon.social.people.view.teams)
+    await until_changes(one)
+    await until_so("the comparison", is_done, True)
 
 
 async def laptop_of(office: Office, owner: Inside) -> Inside:
@@ -55,6 +66,7 @@ async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path:
         await until_members(laptop, anna, bruno, chiara)
         await office.stop(laptop)
         await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await until_changes(bruno)
         await office.stop(*office.people)
         await office.start(laptop)
         await circles(laptop).remove("aero", CircleRequest(("Chiara",)))
@@ -78,6 +90,7 @@ async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, da
         await office.start(anna)
         await meet(anna, bruno)
         await circles(anna).admin("aero", CircleRequest(("Bruno",)))
+        await until_changes(bruno)
         await office.stop(anna, bruno, chiara)
         anna.folder = tmp_path / "copy"
         await office.start(anna)
@@ -136,6 +149,7 @@ async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office
 async def test_a_thief_gains_nothing_by_a_clock_that_is_behind(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
     laptop = await laptop_of(office, anna)
+    await until_changes(laptop)
     await office.stop(anna)
     stolen, laptop.offset = anna.now(), -60_000
     await meet(laptop, bruno)

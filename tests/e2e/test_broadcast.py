@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -15,7 +14,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
-from pknd.network.sync.intake import Intake, Taken
+from pknd.network.sync.intake import Checked, Intake
 from tests.support.inside import Inside, until
 
 PEOPLE = ("Ann", "Ben", "Cem", "Dora", "Eli", "Fay")
@@ -30,17 +29,21 @@ def notes(one: Inside) -> int:
     )
 
 
+def peers_in_step(one: Inside) -> int:
+    return sum(peer.in_step.is_set() for peer in one.daemon.network.sync.peers().values())
+
+
 async def test_a_record_comes_in_full_hardly_more_than_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     came: list[Record] = []
-    take = Intake.take
+    check = Intake.check
 
-    async def noted(intake: Intake, blocks: Sequence[bytes], *rules: Callable[..., bool]) -> Taken:
+    async def noted(intake: Intake, blocks: Sequence[bytes], *rules: Callable[..., bool]) -> Checked:
         came.extend(map(decode_record, blocks))
-        return await take(intake, blocks, *rules)
+        return await check(intake, blocks, *rules)
 
-    monkeypatch.setattr(Intake, "take", noted)
+    monkeypatch.setattr(Intake, "check", noted)
     # All daemons share one event loop, so each has a part of a machine's speed. With the real clock a slow
     # machine would make them ask for records that are on their way.
     began = time.time()
@@ -54,11 +57,7 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
                     await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
         for one, other in combinations(daemons, 2):
             await other.network.channel.dial("127.0.0.1", one.network.channel.port)
-        for daemon in daemons:
-            await until("a full mesh", lambda d=daemon: len(d.network.sync.peers()) == len(PEOPLE) - 1)  # type: ignore[misc]
-            for peer in daemon.network.sync.peers().values():
-                async with asyncio.timeout(20):
-                    await peer.in_step.wait()
+        await until("a full mesh", lambda: all(peers_in_step(one) == len(PEOPLE) - 1 for one in people))
         for number in range(NOTES):
             author = daemons[number % len(daemons)]
             await author.library.items.publish(

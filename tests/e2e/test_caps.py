@@ -113,6 +113,7 @@ async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_tru
         await a.social.people.trust(key(bruno), petname="Bruno")
         await note(bruno, "Welcome", "public")
         await until_titles({"Still heard", "Welcome"}, anna)
+        await until("his profile", lambda: "profile" in held(anna, keys.author))
         assert a.network.sync.peers()[keys.device] is connection
 
         await a.social.people.block("Bruno")

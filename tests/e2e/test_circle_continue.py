@@ -14,7 +14,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.teams import continuations
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, join, key, meet, until_read, write
 from tests.support.sharing import keep_up, keys_at, until_titles
 from tests.support.titles import titles
@@ -69,12 +69,13 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     with pytest.raises(DomainError, match="admin of aero is online"):
         await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     await annas.aclose()
-    await until("Anna to be gone", lambda: len(bruno.daemon.network.channel.links) == 1)
+    await until("Anna to be gone", lambda: [*bruno.daemon.network.channel.links] == [chiara.env.keys.device])
     continued = await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     assert (continued.admin, [one.name for one in continued.members]) == (True, ["Chiara"])
     await write(bruno, "Plans", "aero")
     await write(chiara, "Meanwhile", "aero")
     await until_read(bruno, "Meanwhile")
+    await until_offered(chiara)
     assert [one.code for one in await chiara.daemon.network.mirror.alerts()] == ["circle-continued"]
     assert (await aero(chiara)).owner.name == "Anna"
     with pytest.raises(DomainError, match="Bruno already continued"):
@@ -184,4 +185,8 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
         await until_read(chiara, "Plans")
         async with laptop.running():
             await until_read(laptop, "Plans")
-            assert (await aero(laptop)).owner.id == key(nadia)
+
+            async def owner() -> str:
+                return (await aero(laptop)).owner.id
+
+            await until_so("the new founder", owner, key(nadia))

@@ -89,9 +89,11 @@ async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues
         async with bruno.running() as b:
             await b.network.joins.join(JoinRequest(link.invitation))
             await join(laptop, bruno)
-            async with laptop.running():
+            async with laptop.running() as second:
                 await until_read(laptop, "Handbook")
                 await until("the laptop to meet Anna", lambda: len(a.network.channel.links) == 2)
+                # Sync begins once her address is on disk.
+                await until("it to remember her", lambda: anna.env.keys.device in second.network.sync.peers())
         async with laptop.running():
             await write(laptop, "Wings", "aero")
             await until_read(anna, "Wings")

@@ -18,6 +18,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
 from pknd.social.trust.named_circles import write_roster
+from pknd.storage.store.settings import get_setting
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import befriend, key, meet, opinions, until_read, write
@@ -93,6 +94,11 @@ async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(
             await join(chiara, link)
             await until("his address", lambda: bool(c.network.reach.memory.named))
             assert [one.author for one in c.network.reach.memory.named] == [bruno.env.keys.author]
+            device = bruno.env.keys.device.hex().encode()
+            await until(
+                "it on disk",
+                lambda: device in chiara.env.store.read_now(lambda db: get_setting(db, "reach") or b""),
+            )
             await write(chiara, "Wings", "aero")
     async with bruno.running(), chiara.running():
         await until_read(bruno, "Wings")

@@ -140,6 +140,7 @@ async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
         async with again.running() as a:
             await dial(a, b)
             await until_titles(written, again)
+            await until("both circles", lambda: len(a.social.people.view.circles) == 2)
             assert [(one.name, one.mine) for one in (await a.social.circles.circles()).circles] == [
                 ("choir", False),
                 ("garden", True),

@@ -38,7 +38,7 @@ async def test_colleagues_are_near_in_the_circle(team: list[Node]) -> None:
     dario.publish("# Moths\n\nA moth flutters around lamps.", "--to", "public")
     question = bruno.pkn("ask", "Who has the tunnel key?", "--to", "aero")["id"]
     wait_for("Chiara to introduce the two", lambda: bruno.online() == dario.online() == 2)
-    wait_for("the notes", lambda: len(bruno.query("flutters")) == len(chiara.query("flutters")) == 2)
+    wait_for("the notes", lambda: all(len(one.query("flutters", "--local")) == 2 for one in (bruno, chiara)))
     near, far = bruno.query("flutters", "--explain")
     assert (near["title"], near["distance"], far["distance"]) == ("Flutter", 1, None)
     assert near["explain"]["distance"] > far["explain"]["distance"]

@@ -79,6 +79,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
             await until_read(laptop, "By Bruno", *(f"For {audience}" for audience in audiences))
             assert opinions(laptop) == {"Bruno": "trusted", None: "blocked"}
             assert watches(laptop) == {"nuts": "walnut"}
+            await until("the language", lambda: laptop.config.config.lang == "de")
             assert (laptop.config.config.lang, laptop.config.config.max_disk) == ("de", None)
             assert await second.social.recovery.recovered() is None
             assert len((await a.social.people.people()).people) == 3
@@ -207,6 +208,10 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
         for one in (restored, laptop):
             await until_read(one, "Since the backup", "Since the restore")
         await until_same_state(restored, laptop)
+        await until(
+            "the setting",
+            lambda: all(one.config.config.default_audience == "private" for one in (restored, laptop)),
+        )
         for one in (restored, laptop):
             assert opinions(one) == {"Max": "none", "Nora": "trusted"}
             assert (watches(one), one.config.config.default_audience) == ({}, "private")
@@ -216,8 +221,10 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
     desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     copy = another_machine(desk)
     async with bruno.running():
-        async with desk.running():
+        async with desk.running() as a:
             await befriend(desk, bruno)
+            # Sync begins once his address is on disk.
+            await until("the desk to remember him", lambda: bool(a.network.sync.peers()))
         shutil.copytree(desk.folder, copy.folder)
         async with desk.running():
             async with copy.running():
@@ -232,6 +239,7 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
             await join(copy, desk)
             async with copy.running():
                 assert copy.env.keys.device != desk.env.keys.device and key(copy) == key(desk)
+                await until_same_state(desk, copy)
                 for one in (desk, copy):
                     await until_read(one, "First secret", "Second secret")
                     assert opinions(one) == {"Bruno": "trusted", "Max": "trusted"}
@@ -270,7 +278,7 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
                 await until_same_state(desk, third, late)
                 for one in (desk, third, late):
                     assert opinions(one) == {"Nora": "trusted", None: "none"}
-                assert third.config.config.default_audience == "private"
+                await until("the safe setting", lambda: third.config.config.default_audience == "private")
             newest = {
                 one.key.tag for m in (desk, third) for one in m.env.store.read_now(epochs) if one.current
             }

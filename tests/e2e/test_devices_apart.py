@@ -11,7 +11,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from tests.support.inside import Inside, until
-from tests.support.machines import another_machine, befriend, join, meet, until_read, write
+from tests.support.machines import another_machine, befriend, join, meet, until_read, until_same_state, write
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
 
@@ -56,6 +56,8 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
         await join(laptop, desk)
         async with laptop.running():
             await until_read(laptop, "Spring")
+            await until_same_state(desk, laptop)
+            await until("the circle", lambda: bool(laptop.daemon.social.people.view.circles))
         await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await write(desk, "Summer", "garden")
     async with laptop.running() as second:

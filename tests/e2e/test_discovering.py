@@ -21,7 +21,7 @@ def test_who_knows_ranks_people_by_what_they_published(tmp_path: Path) -> None:
         anna.publish("# A note on keels\n\nAsk somebody about the keel.\n", "--to", "public")
         anna.trust(bruno)
         anna.connect(bruno)
-        wait_for("Bruno's notes to come", lambda: len(anna.titles("leeway")) == 2)
+        wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--local")) == 4)
         known = anna.pkn("who", "keel", "righting", "moment")["people"]
         assert [one["author"] for one in known] == [bruno.id, anna.id]
         assert known[0]["matching"] == 3

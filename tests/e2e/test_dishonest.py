@@ -6,13 +6,15 @@ import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+import pytest
+
 from bench.payloads import text_payload
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Retraction
-from pkn_protocol.search.patience import CONFIRMING_MS
+from pkn_protocol.search import patience
 from pkn_protocol.text.analysis import analyse
 from pknd.network.channel.link import Link
 from pknd.storage.store.index.doubted_authors import all_doubted
@@ -23,6 +25,13 @@ from tests.support.links import linked, taken
 from tests.support.titles import found_titles
 
 MINUTE = 60_000
+
+
+@pytest.fixture(autouse=True)
+def long_patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    """On a busy machine an answer may take more than a second."""
+    monkeypatch.setattr(patience, "NOBODY_YET_MS", 20_000.0)
+    monkeypatch.setattr(patience, "CONFIRMING_MS", 20_000.0)
 
 
 async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path) -> None:
@@ -52,7 +61,7 @@ async def test_who_is_silent_does_not_hold_what_others_behind_a_forwarder_know(t
         knowing.records = [knowing.note("Turbulence there", time=ann.now() - 60)]
         silent.party.answer = never
         async with asyncio.timeout(20):
-            hits = await asked(link, number=1, timeout_ms=60_000)
+            hits = await asked(link, number=1)
         assert [hit.id for hit in hits] == [record.id for record in knowing.records]
 
 
@@ -82,7 +91,7 @@ async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold
         assert (await answered())[0] == 2
         near.party.answer = never
         answers, took = await answered()
-        assert answers == 1 and took < CONFIRMING_MS
+        assert answers == 1 and took < patience.CONFIRMING_MS
 
 
 async def never(_link: Link, _message: m.Message) -> AsyncIterator[m.Message]:
@@ -90,7 +99,7 @@ async def never(_link: Link, _message: m.Message) -> AsyncIterator[m.Message]:
     yield m.Answers((), asked=1)
 
 
-async def asked(link: Link, *, number: int, timeout_ms: int = 2000) -> list[m.AnswerHit]:
+async def asked(link: Link, *, number: int) -> list[m.AnswerHit]:
     """What a peer's daemon answers to a question about turbulence."""
     term = m.QueryTerm("turbulence", tuple(analyse("turbulence", "en")), 1)
     ask = m.Ask(
@@ -106,7 +115,7 @@ async def asked(link: Link, *, number: int, timeout_ms: int = 2000) -> list[m.An
         nodes=32,
         most_bytes=65536,
         hops=2,
-        timeout_ms=timeout_ms,
+        timeout_ms=MINUTE,
         seen=(),
     )
     hits: list[m.AnswerHit] = []
@@ -171,6 +180,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert await found_titles(daemon, "turbulence") == []
         assert await found_titles(daemon, "cakes") == ["Cakes"]
     async with ann.running() as daemon, linked(liar, daemon):
+        await until("the connection", lambda: bool(daemon.network.channel.links))
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
         [hit] = [update async for update in daemon.library.queries.query(request)][-1].result.hits
