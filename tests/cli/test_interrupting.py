@@ -12,6 +12,8 @@ import termios
 from contextlib import suppress
 from pathlib import Path
 
+import psutil
+
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import BEA_PERSON
 
@@ -44,6 +46,9 @@ def _interrupted(home: Path, *arguments: str, after: bytes) -> tuple[int, list[s
                 before, output = output, output + piece
                 if after in before or after not in output:
                     continue
+            elif psutil.Process(process.pid).status() != psutil.STATUS_SLEEPING:
+                # It is only slow to end.
+                continue
             if after in output:
                 os.write(master, _CTRL_C)
     os.close(master)

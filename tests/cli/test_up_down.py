@@ -10,6 +10,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -144,8 +145,9 @@ def test_down_waits_for_the_end(start: Start, home: Path) -> None:
     pid = json.loads(start("up", "--name", "Ada", "--json").stdout) and _pid(home)
     done = start("down")
     assert (done.returncode, done.stdout) == (0, "pknd has stopped\n")
-    stat = Path(f"/proc/{pid}/stat")
-    assert not stat.exists() or " Z " in stat.read_text()
+    # It is a zombie until init collects it, which may be at any moment.
+    with suppress(FileNotFoundError, ProcessLookupError):
+        assert " Z " in Path(f"/proc/{pid}/stat").read_text()
     assert start("status").returncode == 3
 
 

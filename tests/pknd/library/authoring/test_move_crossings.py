@@ -65,6 +65,7 @@ async def test_a_removed_member_gets_no_later_page_and_takes_none_away(tmp_path:
         draft = await write(ann, "# Draft", "private")
         index = await write(ann, "# Index\n\n![[Draft]] [[His]]", "team", kind=Kind.PAGE)
         await reaches(ben, index)
+        await until("the circle", lambda: bool(ben.social.people.view.circles))
         await reaches(ann, his := await write(ben, "# His", "team"))
         await ann.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
         await until("the removal", lambda: not ben.social.people.view.circles)

@@ -19,8 +19,9 @@ from pknd.library.authoring.filing import file_items
 from pknd.library.authoring.verdicts import YEAR_MS
 from tests.support.authoring import TEXT, finds, friends, has_states, reaches, reads, refused, seen
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.machines import another_machine, befriend, join, meet, until_same_state
+from tests.support.titles import listed_titles
 
 HOT, WEEKLY = TEXT.replace("230", "240"), TEXT.replace("daily", "weekly")
 BOTH = HOT.replace("daily", "weekly")
@@ -202,6 +203,7 @@ async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_p
         text = f"{TEXT}\n[a](pkn:{file.item}) [b](pkn:{file.item}) ![](pkn:{diary.id})\n"
         sent = await items.edit(note.id, EditRequest(text=text, suggest=True))
         await has_states(ann, note.id, "open")
+        await until_so("the file", lambda: listed_titles(ann), {"Rye", "plan.bin"})
         await finds(ann, "plan", "plan.bin")
         published = (await accept(ann, sent)).published
         assert published is not None and "you do not have" in published.warnings[0]

@@ -33,6 +33,12 @@ async def known(reader: Reader, anna: Person, bruno: Person, chiara: Person) -> 
     await reader.knows(anna, bruno, chiara)
 
 
+@pytest.fixture(autouse=True)
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the news wait for the gatherer on a busy machine too."""
+    monkeypatch.setattr("pknd.library.news.service._PATIENCE_SECONDS", SECONDS)
+
+
 async def test_another_s_version_of_my_page_is_news_and_my_own_is_not(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     reader.look()

@@ -13,6 +13,7 @@ from pkn_protocol.records.model import Item, Record
 from pknd.library.search.peer_query import ask_peer
 from pknd.network.channel.link import Link
 from pknd.storage.environment import Environment
+from tests.support.inside import DEADLINE_SECONDS
 from tests.support.party import TIME, Party
 
 LIMIT = 10
@@ -76,7 +77,9 @@ async def test_two_parts_are_read_and_of_each_what_was_asked_for(
     await talker.party.start()
     try:
         link = await asker.dial(talker.party)
-        read = [part async for part in ask_peer(env, link, ask(most_bytes=most_bytes), timeout_s=5.0)]
+        read = [
+            part async for part in ask_peer(env, link, ask(most_bytes=most_bytes), timeout_s=DEADLINE_SECONDS)
+        ]
     finally:
         await asker.network.stop()
         await talker.party.network.stop()
@@ -90,8 +93,10 @@ async def test_records_in_ever_more_parts_are_read_up_to_a_limit(env: Environmen
     await talker.party.start()
     try:
         link = await asker.dial(talker.party)
-        async with asyncio.timeout(10):
-            read = [part async for part in ask_peer(env, link, ask(most_bytes=65536), timeout_s=5.0)]
+        async with asyncio.timeout(DEADLINE_SECONDS):
+            read = [
+                part async for part in ask_peer(env, link, ask(most_bytes=65536), timeout_s=DEADLINE_SECONDS)
+            ]
     finally:
         await asker.network.stop()
         await talker.party.network.stop()

@@ -252,7 +252,7 @@ async def fetching(
 ) -> AsyncIterator[tuple[FalseServer, Callable[..., Awaitable[bytes | None]]]]:
     """A server with these answers, and how to fetch from it: into memory, or over a file in `partials`."""
     context, digest = server_of("bruno")
-    client = BulkClient(limits or replace(Limits(), bulk_read_seconds=0.5))
+    client = BulkClient(limits or Limits())
     async with false_server(context) as server:
         server.answers += answers
         source = BlockSource(LOOPBACK, server.port, digest, TOKEN)
@@ -320,7 +320,8 @@ async def test_a_transfer_goes_on_in_a_later_run_from_what_was_kept(tmp_path: Pa
 
 async def test_what_came_before_a_sender_fell_silent_is_kept(tmp_path: Path) -> None:
     silent = answer("200 OK", f"Content-Length: {MOST}", BLOCK[:100_000])
-    async with fetching(silent, partials=tmp_path) as (server, fetch):
+    limits = replace(Limits(), bulk_read_seconds=0.5)
+    async with fetching(silent, partials=tmp_path, limits=limits) as (server, fetch):
         server.stays_open = True
         with pytest.raises(LinkClosed, match="nothing came"):
             await fetch()

@@ -18,7 +18,7 @@ from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.storage.config.settings import Listen
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.support.party import LOOPBACK, Party, key_of
+from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party, key_of
 
 Events = Callable[[str], list[dict[str, Any]]]
 
@@ -106,7 +106,8 @@ async def test_a_request_gets_its_own_reply_when_answers_come_out_of_order(make:
     link = await ada.dial(bruno)
     cid = raw_cid(b"x")
     one, two = await asyncio.gather(
-        link.request(m.Have((cid,)), timeout_s=5), link.request(m.Have((cid, cid)), timeout_s=5)
+        link.request(m.Have((cid,)), timeout_s=PATIENCE_SECONDS),
+        link.request(m.Have((cid, cid)), timeout_s=PATIENCE_SECONDS),
     )
     assert (one, two) == (m.Holds(b"\0"), m.Holds(b"\0\0"))
 
@@ -120,7 +121,7 @@ async def test_replies_are_streamed_until_there_are_no_more(make: PartyFactory) 
 
     bruno.answer = answer
     link = await ada.dial(bruno)
-    replies = [reply async for reply in link.stream(m.Fetch(()), timeout_s=5)]
+    replies = [reply async for reply in link.stream(m.Fetch(()), timeout_s=PATIENCE_SECONDS)]
     assert len(replies) == 40
     assert (link.records_in, bruno.link_to(ada).records_out) == (40, 40)
 
@@ -138,13 +139,13 @@ async def test_leaving_a_stream_early_cancels_the_work_at_the_other_end(make: Pa
 
     bruno.answer = answer
     link = await ada.dial(bruno)
-    replies = link.stream(m.Fetch(()), timeout_s=5)
+    replies = link.stream(m.Fetch(()), timeout_s=PATIENCE_SECONDS)
     async with contextlib.aclosing(replies):
         async for _ in replies:
             break
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_SECONDS):
         await stopped.wait()
-    assert isinstance(await link.request(m.Have(()), timeout_s=5), m.Answers)
+    assert isinstance(await link.request(m.Have(()), timeout_s=PATIENCE_SECONDS), m.Answers)
 
 
 async def test_a_silent_peer_is_a_timeout_and_leaves_the_connection_usable(make: PartyFactory) -> None:
@@ -159,7 +160,7 @@ async def test_a_silent_peer_is_a_timeout_and_leaves_the_connection_usable(make:
     link = await ada.dial(bruno)
     with pytest.raises(TimeoutError):
         await link.request(m.Have(()), timeout_s=0.05)
-    assert await link.request(m.Fetch(()), timeout_s=5) == m.Records((), more=False)
+    assert await link.request(m.Fetch(()), timeout_s=PATIENCE_SECONDS) == m.Records((), more=False)
 
 
 async def test_a_request_that_no_answer_comes_of_is_said_to_be_unsupported(
@@ -177,8 +178,8 @@ async def test_a_request_that_no_answer_comes_of_is_said_to_be_unsupported(
 
     bruno.answer = answer
     link = await ada.dial(bruno)
-    assert await link.request(m.Have(()), timeout_s=5) == m.Unsupported("have")
-    assert await link.request(m.Fetch(()), timeout_s=5) == m.Unsupported("fetch")
+    assert await link.request(m.Have(()), timeout_s=PATIENCE_SECONDS) == m.Unsupported("have")
+    assert await link.request(m.Fetch(()), timeout_s=PATIENCE_SECONDS) == m.Unsupported("fetch")
 
 
 async def test_a_handler_that_waits_for_the_same_peer_does_not_block_it(make: PartyFactory) -> None:
@@ -188,7 +189,7 @@ async def test_a_handler_that_waits_for_the_same_peer_does_not_block_it(make: Pa
         yield m.Holds(b"\1")
 
     async def ask_back(link: Link, message: m.Message) -> None:
-        await link.request(m.Have((raw_cid(b""),)), timeout_s=5)
+        await link.request(m.Have((raw_cid(b""),)), timeout_s=PATIENCE_SECONDS)
 
     ada.answer, bruno.on_message = answer, ask_back
     link = await ada.dial(bruno)
@@ -211,9 +212,9 @@ async def test_more_requests_at_a_time_than_agreed_wait_on_this_side(make: Party
 
     bruno.answer = answer
     link = await ada.dial(bruno)
-    asking = [asyncio.ensure_future(link.request(m.Have(()), timeout_s=5)) for _ in range(100)]
+    asking = [asyncio.ensure_future(link.request(m.Have(()), timeout_s=PATIENCE_SECONDS)) for _ in range(100)]
     await bruno.until(lambda: True)
-    await link.request(m.Ping(), timeout_s=5)
+    await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     open_gate.set()
     assert await asyncio.gather(*asking) == [m.Holds(b"")] * 100
     assert most <= Limits().answered_at_once
@@ -223,7 +224,7 @@ async def test_more_requests_at_a_time_than_agreed_wait_on_this_side(make: Party
 async def test_the_round_trip_time_and_the_bytes_are_known(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno")
     link = await ada.dial(bruno)
-    await link.request(m.Ping(), timeout_s=5)
+    await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     there = bruno.link_to(ada)
     assert link.rtt_ms is not None and 0 < link.rtt_ms < 5000
     assert 0 < link.bytes_out <= there.bytes_in + 100 and link.bytes_in > 0
@@ -240,13 +241,14 @@ async def test_closing_tells_the_reason_and_ends_all_that_waits(make: PartyFacto
     link = await ada.dial(bruno)
     there = await bruno.until_linked(ada)
     asking = asyncio.ensure_future(link.request(m.Have(()), timeout_s=30))
-    await link.request(m.Ping(), timeout_s=5)
+    await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     await there.close(CloseCode.BLOCKED, "not welcome any more")
     with pytest.raises(LinkClosed, match="not welcome any more"):
         await asking
     await ada.until(lambda: bool(ada.heard.ended))
     assert link.ended is not None and (link.ended.code, link.ended.by_peer) == (CloseCode.BLOCKED, True)
     assert ada.heard.cancelled == ["serve"]
+    await bruno.until(lambda: bool(bruno.heard.ended))
     assert ada.network.links == {} and bruno.network.links == {}
     with pytest.raises(LinkClosed):
         await link.send(m.Same(1))
@@ -305,7 +307,7 @@ async def test_nobody_at_the_address_is_an_error_in_words(make: PartyFactory) ->
 async def test_stopping_with_open_connections_takes_less_than_two_seconds(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno")
     link = await ada.dial(bruno)
-    await link.request(m.Ping(), timeout_s=5)
+    await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     began = time.monotonic()
     await ada.network.stop()
     assert time.monotonic() - began < 2

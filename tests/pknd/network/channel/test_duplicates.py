@@ -13,7 +13,7 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.link import VIOLATIONS
 from pknd.network.channel.registry import Verdict, judge
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.support.party import Party
+from tests.support.party import PATIENCE_SECONDS, Party
 
 SMALL, LARGE = DeviceId(bytes(32)), DeviceId(b"\1" * 32)
 
@@ -29,7 +29,7 @@ async def settled(one: Party, other: Party) -> None:
 
     await asyncio.gather(one.until(the_same), other.until(the_same))
     for here, there in ((one, other), (other, one)):
-        assert await here.link_to(there).request(m.Ping(), timeout_s=5) == m.Pong()
+        assert await here.link_to(there).request(m.Ping(), timeout_s=PATIENCE_SECONDS) == m.Pong()
     assert the_same()
 
 

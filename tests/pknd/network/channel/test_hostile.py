@@ -20,7 +20,7 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
 from tests.pknd.network.channel.conftest import PartyFactory
-from tests.support.party import LOOPBACK, Party
+from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party
 
 Events = Callable[[str], list[dict[str, Any]]]
 
@@ -39,7 +39,7 @@ async def websocket(party: Party) -> AsyncIterator[aiohttp.ClientWebSocketRespon
 
 async def close_of(socket: aiohttp.ClientWebSocketResponse) -> m.Close:
     """The `close` message that ends a WebSocket."""
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_SECONDS):
         while True:
             received = await socket.receive()
             if received.type is not aiohttp.WSMsgType.BINARY:
@@ -54,7 +54,7 @@ async def raw_talk(party: Party, data: bytes) -> bytes:
     reader, writer = await asyncio.open_connection(LOOPBACK, party.port)
     try:
         writer.write(data)
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_SECONDS):
             return await reader.read()
     except ConnectionResetError:
         return b""
@@ -65,7 +65,7 @@ async def raw_talk(party: Party, data: bytes) -> bytes:
 async def still_serves(party: Party, make: PartyFactory) -> None:
     witness = await make("witness")
     link = await witness.dial(party)
-    assert await link.request(m.Ping(), timeout_s=5) == m.Pong()
+    assert await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS) == m.Pong()
 
 
 async def test_garbage_on_the_port_ends_with_a_logged_reason(make: PartyFactory, events: Events) -> None:
@@ -87,7 +87,7 @@ async def test_garbage_inside_tls_ends_with_a_logged_reason(make: PartyFactory, 
     ):
         reader, writer = await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context())
         writer.write(garbage)
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_SECONDS):
             assert (await reader.read()).startswith(b"HTTP/1.")
         writer.close()
         with contextlib.suppress(ConnectionError, ssl.SSLError):
@@ -119,13 +119,15 @@ async def test_old_tls_is_refused(make: PartyFactory) -> None:
 async def test_a_peer_that_never_finishes_its_handshake_is_dropped(
     stage: str, make: PartyFactory, short: Limits, events: Events
 ) -> None:
-    ada = await make("ada", limits=short)
+    # The stages before this one must fit into the time.
+    seconds = 0.4 if stage == "before TLS" else 1.0
+    ada = await make("ada", limits=replace(short, handshake_seconds=seconds))
     async with contextlib.AsyncExitStack() as stack:
         if stage.endswith(("TLS", "HTTP")):
             context = client_context() if stage.endswith("HTTP") else None
             reader, writer = await asyncio.open_connection(LOOPBACK, ada.port, ssl=context)
             stack.callback(writer.close)
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(PATIENCE_SECONDS):
                 with contextlib.suppress(ConnectionError):
                     assert await reader.read() == b""
         else:
@@ -156,7 +158,7 @@ async def test_text_and_oversized_frames_end_the_connection(make: PartyFactory) 
         assert "text" in (await close_of(socket)).reason
     async with websocket(ada) as socket:
         await socket.send_bytes(bytes(LARGEST_MESSAGE + 1))
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(PATIENCE_SECONDS):
             received = await socket.receive()
         assert received.type is aiohttp.WSMsgType.CLOSE and received.data == 1009
 
@@ -229,14 +231,14 @@ async def test_unknown_messages_and_late_replies_are_no_fault(make: PartyFactory
     link = await bruno.dial(ada)
     for envelope in (m.Envelope(m.Unsupported("later")), m.Envelope(m.Pong(), reply=77)):
         await link._put(envelope)
-    assert await link.request(m.Unsupported("later"), timeout_s=5) == m.Unsupported("later")
+    assert await link.request(m.Unsupported("later"), timeout_s=PATIENCE_SECONDS) == m.Unsupported("later")
     assert not ada.heard.violations and bruno.device in ada.network.links
 
 
 async def test_a_peer_that_does_not_read_is_dropped_and_others_are_served(
     make: PartyFactory, short: Limits
 ) -> None:
-    ada = await make("ada", limits=replace(short, outbox_bytes=256 * 1024))
+    ada = await make("ada", limits=replace(short, send_seconds=0.5, outbox_bytes=256 * 1024))
     bruno = await make("bruno")
     link = await bruno.dial(ada)
     there = await ada.until_linked(bruno)
@@ -278,7 +280,7 @@ async def test_a_vanished_peer_is_noticed_by_a_check(make: PartyFactory, short: 
     ada, bruno = await make("ada", limits=replace(short, check_seconds=0.2)), await make("bruno")
     link = await ada.dial(bruno)
     there = await bruno.until_linked(ada)
-    await link.request(m.Ping(), timeout_s=5)
+    await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     bruno_transport = next(iter(bruno.network._listener._guests.values())).transport
     bruno_transport.pause_reading()
     ada.network.check_all()
@@ -289,7 +291,7 @@ async def test_a_vanished_peer_is_noticed_by_a_check(make: PartyFactory, short: 
 
 
 async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Limits) -> None:
-    ada = await make("ada", limits=replace(short, handshake_seconds=5, unfinished_per_network=3))
+    ada = await make("ada", limits=replace(short, unfinished_per_network=3))
     waiting = [await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context()) for _ in range(3)]
     with pytest.raises((ConnectionError, ssl.SSLError)):
         await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context())
@@ -303,7 +305,7 @@ async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Lim
                 await bruno.dial(ada)
                 return
 
-    await asyncio.wait_for(connected(), 5)
+    await asyncio.wait_for(connected(), PATIENCE_SECONDS)
 
 
 async def test_strangers_have_only_so_many_places_and_near_people_always_one(

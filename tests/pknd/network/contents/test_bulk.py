@@ -11,6 +11,7 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -95,6 +96,20 @@ def bytes_from(inside: Inside, other: Inside) -> int:
     return inside.daemon.network.channel.links[other.env.keys.device].bytes_in
 
 
+def delay_chunks(holder: Inside, wait: Callable[[], Awaitable[object]]) -> None:
+    """Let a holder give each whole chunk only after a wait."""
+    provider: Any = holder.daemon.network.blocks
+    give = provider.give
+
+    async def late(link: PeerLink, cid: Cid) -> bytes | None:
+        block: bytes | None = await give(link, cid)
+        if block is not None and len(block) == MB:
+            await wait()
+        return block
+
+    provider.give = late
+
+
 @asynccontextmanager
 async def three(tmp_path: Path) -> AsyncIterator[tuple[Inside, Inside, Inside]]:
     """Ann, who writes, Ben, and Cat; all know and trust each other."""
@@ -105,8 +120,18 @@ async def three(tmp_path: Path) -> AsyncIterator[tuple[Inside, Inside, Inside]]:
         yield ann, ben, cat
 
 
-async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(tmp_path: Path) -> None:
+async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # On a busy machine a holder seems slow, and would lose its blocks to the other.
+    monkeypatch.setattr(Schedule, "_give_up", lambda self, now: ())
     data = content("two holders")
+    asked: set[Inside] = set()
+
+    async def both_are_asked(holder: Inside) -> None:
+        asked.add(holder)
+        await until("a request to each", lambda: len(asked) == 2)
+
     async with three(tmp_path) as (ann, ben, cat):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
@@ -114,6 +139,8 @@ async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(tmp_path
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         await arrived(cat, item)
+        for holder in (ann, ben):
+            delay_chunks(holder, partial(both_are_asked, holder))
         assert (await fetched(cat, item)).complete
         assert await whole(cat, item) == data
         assert bytes_from(cat, ann) > MB and bytes_from(cat, ben) > MB
@@ -132,6 +159,15 @@ async def test_who_has_fetched_passes_on_what_the_author_cannot_give_any_more(tm
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         await arrived(cat, item)
+        held, network = ben.env.store.read_now(lambda db: get(db, item)), ben.daemon.network
+        assert held is not None
+        await until(
+            "Cat to show Ben the key",
+            lambda: (
+                (link := network.channel.links.get(cat.env.keys.device)) is not None
+                and network.sync.may_see(link, held.scope)
+            ),
+        )
         assert await whole(cat, item) == data
         assert bytes_from(cat, ben) > SIZE
 
@@ -148,6 +184,8 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         link = cat.daemon.network.channel.links[ben.env.keys.device]
+        # Otherwise Ann may give everything before Ben is asked.
+        delay_chunks(ann, link.wait_over)
         await arrived(cat, item)
         assert await whole(cat, item) == data
         await link.wait_over()

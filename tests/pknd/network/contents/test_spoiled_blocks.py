@@ -106,11 +106,15 @@ async def test_the_own_file_repairs_what_the_disk_has_spoiled(tmp_path: Path, ag
         assert await read(ann, shown.heads[0]) == note.read_bytes()
 
 
-async def test_nobody_is_told_that_a_spoiled_block_is_to_be_had_here(tmp_path: Path) -> None:
+async def test_nobody_is_told_that_a_spoiled_block_is_to_be_had_here(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     note = tmp_path / "note.txt"
     note.write_text("sloe gin", encoding="utf-8")
-    async with ann.running() as a, ben.running():
+    async with ann.running() as a, ben.running() as b:
+        # Ben would soon fetch a short text unasked, and Ann would repair hers with his copy.
+        monkeypatch.setattr(b.network.fetcher, "_background", lambda before: asyncio.sleep(0, before))
         item = await published(ann, note, "public")
         await meet(ben, ann, item)
         link, cid = a.network.channel.links[ben.env.keys.device], payload_of(ann, item).cid

@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from pknd.network.peers.network_watch import ADDRESSES, POLL_SECONDS, SLEPT, NetworkState, NetworkWatch
+from tests.support.inside import DEADLINE_SECONDS
 
 ONE, OTHER = ["192.0.2.1"], ["192.0.2.1", "198.51.100.7"]
 
@@ -53,7 +54,7 @@ async def test_a_change_is_told_once_and_an_unreadable_list_is_no_change() -> No
         wall=lambda: 0.0, monotonic=lambda: 0.0, addresses=addresses, changed=told.put, poll_seconds=0.001
     )
     running = asyncio.ensure_future(watch.run())
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE_SECONDS):
         assert await told.get() == ADDRESSES
         await looked.wait()
     running.cancel()

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
 from tests.support.machines import befriend, until_read, write
+from tests.support.sharing import until_state_is_kept
 
 
 async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_disk(tmp_path: Path) -> None:
@@ -21,6 +22,8 @@ async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_dis
                 await befriend(ben, ann)
                 await write(ann, "First", "public")
                 await until_read(ben, "First")
+                # No other record of Ann's may be taken for the note below.
+                await until_state_is_kept(ann, ben)
                 daemon.network.records_came.add(lambda taken: heard.extend(one.kind for one in taken.added))
                 await until("Ben to rest", lambda: not sync._keeping)
                 busy = asyncio.create_task(ben.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))

@@ -18,7 +18,7 @@ from pkn_protocol.sync.wants import PairKey
 from pknd.daemon import Daemon
 from pknd.network.channel.link import Link
 from pknd.network.sync.store_reads import PassedOn
-from tests.support.inside import Inside, until
+from tests.support.inside import DEADLINE_SECONDS, Inside, until
 from tests.support.party import Party, key_of
 
 
@@ -36,6 +36,11 @@ class Peer(Party):
 
     def said(self, kind: type[m.Message]) -> list[m.Message]:
         return [message for message in self.heard.messages if isinstance(message, kind)]
+
+    def same_want(self) -> m.Want:
+        """Want all that the daemon wants. Its later messages name only the changes."""
+        wants = [message for message in self.heard.messages if isinstance(message, m.Want)]
+        return m.Want(1, 0, tuple({entry.author: entry for want in wants for entry in want.add}.values()))
 
 
 @asynccontextmanager
@@ -83,9 +88,7 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
         stranger = key_of("a device of nobody")
         notes = [peer.note(f"N {number}", time=inside.now(), key=stranger) for number in range(100)]
         # Mallory claims to want what Ann wants of it, and answers every comparison with "the same".
-        want = peer.said(m.Want)[-1]
-        assert isinstance(want, m.Want)
-        await link.send(m.Want(1, 0, want.add))
+        await link.send(peer.same_want())
         answered: set[int] = set()
 
         async def same(link: Link, message: m.Message) -> None:
@@ -109,9 +112,7 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
 
 async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) -> None:
     async with met(tmp_path) as (inside, ann, peer, link):
-        want = peer.said(m.Want)[-1]
-        assert isinstance(want, m.Want)
-        await link.send(m.Want(1, 0, want.add))
+        await link.send(peer.same_want())
         for number in range(40):
             ids = tuple(Cid(b"\x01\x71\x12\x20" + bytes([number, n]) + bytes(30)) for n in range(256))
             await link.send(m.Refused(ids, "no"))
@@ -146,6 +147,6 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
         note = await b.library.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
         await a.social.people.trust(did_key(b.social.people.view.me), petname=None)
         await a.network.channel.dial("127.0.0.1", b.network.channel.port, expected=None)
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(DEADLINE_SECONDS):
             await cut_off.wait()
         await until("the note", lambda: parse_cid(note.id) in held(ann, "note"))

@@ -28,7 +28,7 @@ _DEADLINE_SECONDS = 30.0
 
 @pytest.fixture
 def signatures() -> Iterator[Signatures]:
-    found = Signatures(processors=2, clock=itertools.count(step=60).__next__)
+    found = Signatures(processors=2, patience_s=_DEADLINE_SECONDS, clock=itertools.count(step=60).__next__)
     yield found
     found.close()
 

@@ -33,7 +33,7 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
 
         async def made() -> tuple[int, bool]:
             state = (await daemon.faces.report.status()).backup
-            return len(list(folder.glob("*"))), state is not None and state.problem is not None
+            return len(list(folder.glob("*.backup"))), state is not None and state.problem is not None
 
         assert (await daemon.faces.report.status()).backup is None
         await anna.config.set("backup_folder", str(folder))

@@ -27,7 +27,13 @@ WORD = b"zanzibarine"
 
 def holding(home: Path, word: bytes) -> list[str]:
     """The files of a home that hold a word; an item's payload says it in another order of letters."""
-    return [str(p.relative_to(home)) for p in home.rglob("*") if p.is_file() and word in p.read_bytes()]
+    found = []
+    for path in home.rglob("*"):
+        # Erasure deletes files meanwhile.
+        with contextlib.suppress(FileNotFoundError):
+            if path.is_file() and word in path.read_bytes():
+                found.append(str(path.relative_to(home)))
+    return found
 
 
 def telling(person: Person, word: str, number: int) -> Record:
@@ -114,7 +120,11 @@ async def test_left_alone_erasure_happens_by_itself(store: Store, anna: Person) 
     await until("the word to be gone", lambda: not holding(store.home, WORD))
 
 
-async def test_what_a_crash_left_over_is_erased_at_the_next_start(tmp_path: Path, anna: Person) -> None:
+async def test_what_a_crash_left_over_is_erased_at_the_next_start(
+    tmp_path: Path, anna: Person, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Erasure must not begin while the home is copied.
+    monkeypatch.setattr("pknd.storage.store.store.IDLE_SECONDS", None)
     store = Store.open(tmp_path / "first")
     records = await store.write(lambda db: fill(db, store, anna, ["zanzibarine", "otherwise zanzibarine"]))
 
@@ -127,6 +137,7 @@ async def test_what_a_crash_left_over_is_erased_at_the_next_start(tmp_path: Path
     shutil.copytree(tmp_path / "first", crashed)
     await store.close()
     assert holding(crashed, WORD)
+    monkeypatch.undo()
     again = Store.open(crashed)
     await until("the word to be gone", lambda: not holding(crashed, WORD))
     await again.close()

@@ -20,6 +20,7 @@ import pkn_client
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
+from pknd.daemon import Daemon
 from pknd.formats.capture.links import found_links
 from pknd.network.contents.content import read_whole
 from pknd.storage.store.records.links import linked_ids
@@ -184,10 +185,11 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
         before = await everything(author)
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
 
-        async def count() -> int:
-            return len((await b.library.items.listed(ListFilter(limit=1000))).items)
+        async def current(daemon: Daemon) -> set[str]:
+            return {one.id for one in (await daemon.library.items.listed(ListFilter(limit=1000))).items}
 
-        await until_so("all items", count, before.total())
+        # Links may come in a later version than their item.
+        await until_so("all current versions", lambda: current(b), await current(a))
         assert (await stream(friend, "/v1/export/markdown", path=str(out), everybody=True))["missing"] == []
         await stream(empty, "/v1/import", paths=[str(out)])
         assert await everything(empty) == before

@@ -23,10 +23,10 @@ from pkn_protocol.control.remarks import ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.support.authoring import finds, friends, seen
+from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
-from tests.support.inside import Inside, until_so
+from tests.support.inside import DEADLINE_SECONDS, Inside, until_so
 from tests.support.sharing import keep_up
 from tests.support.site import Site, redirect, serving, told
 
@@ -37,6 +37,12 @@ DAY_MS = 24 * 3600 * 1000
 async def site() -> AsyncIterator[Site]:
     async with serving() as found:
         yield found
+
+
+@pytest.fixture(autouse=True)
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the news wait for the gatherer on a busy machine too."""
+    monkeypatch.setattr("pknd.library.news.service._PATIENCE_SECONDS", DEADLINE_SECONDS)
 
 
 def served(*entries: str, title: str = "Wind", mark: str = "1") -> bytes:
@@ -118,7 +124,11 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
         assert not (await daemon.library.news.news(limit=10, bundled=True)).lines
 
 
-async def test_entries_expire_unless_somebody_wants_them(tmp_path: Path, site: Site) -> None:
+async def test_entries_expire_unless_somebody_wants_them(
+    tmp_path: Path, site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The loop that is woken below may see the clock jump, and would look at the feed by itself.
+    monkeypatch.setattr("pknd.transfer.feeds.refresher.is_due", lambda feed, now: False)
     site.answers = {"/rss": served(*(entry(number) for number in range(1, 4)))}
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:
@@ -240,6 +250,7 @@ async def test_a_shared_entry_is_a_bookmark_without_the_text(tmp_path: Path, sit
         found = await entries_of(ann)
         shared = await ann.library.remarks.share(found["Entry 1"].item, ShareRequest("trusted", "Look"))
         await finds(ben, "petrel", "Entry 1")
+        await reaches(ben, shared)
         shown = await seen(ben, shared.id)
         assert shown.text == "Look" and "Far out" in shown.excerpt and "hush" not in shown.excerpt
         assert (

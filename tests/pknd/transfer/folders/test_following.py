@@ -146,7 +146,7 @@ async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> Non
     write(garden.folder, {"leek.md": LEEK + "More.\n", "new.md": "# New\n"})
     async with garden.one.running():
         await garden.becomes("Leek", "Kale", "New")
-        assert await garden.versions("Leek") == 2
+        await until_so("the changed file", partial(garden.versions, "Leek"), 2)
         assert await garden.versions("Kale") == 1
         was = await garden.one.daemon.transfer.folders.unfollow(str(garden.folder))
         assert was.files == 3

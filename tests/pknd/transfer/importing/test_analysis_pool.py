@@ -104,5 +104,5 @@ def test_a_large_import_is_found_and_leaves_no_process(tmp_path: Path) -> None:
     with running(anna):
         assert anna.pkn("import", str(notes), "--yes")["imported"] == 10
         assert anna.process is not None and not processes(anna.process.pid)
-        assert anna.titles("nest7*") == ["Note 7"]
+        wait_for("the words of the texts", lambda: anna.titles("nest7*") == ["Note 7"])
         assert not anna.events("import.process_lost")

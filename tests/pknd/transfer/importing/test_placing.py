@@ -10,7 +10,7 @@ from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.work import ImportRequest
-from tests.support.authoring import finds, friends, seen
+from tests.support.authoring import finds, friends, reads, seen
 from tests.support.folders import imported, write
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, befriend, join, meet, until_read
@@ -115,6 +115,7 @@ async def test_a_removed_member_moves_nothing(anna, tmp_path):
         await ann.social.circles.new("team", CircleRequest(("Ben",)))
         await imported(anna, write(tmp_path / "book", FILES), audience="team", pages=True)
         await until_read(member, *TREE)
+        await until("the circle", lambda: bool(ben.library.collections.circle_names()))
         await done(ben.library.collections.move(MoveRequest("x", "Tax")))
         await until_so("the move", lambda: folders(ann, "team"), TREE | {"Tax": "/x"})
         item = (await seen(ben, "Leave")).item
@@ -180,6 +181,7 @@ async def test_members_share_one_tree(tmp_path):
         await done(ann.transfer.work.import_paths(ImportRequest((str(book),), "team", pages=True)))
         await ann.library.items.publish(PublishRequest(text="# Diary", audience="team", folder="hr"))
         await finds(ben, "diary", "Diary")
+        await until("the circle", lambda: bool(ben.library.collections.circle_names()))
         await until_so("the tree", lambda: folders(ben, "team"), TREE | {"Diary": "/hr"})
         plan = await done(ben.transfer.work.import_paths(ImportRequest((str(book),), "team", dry_run=True)))
         assert [one.note for one in plan.doubled] == ["Ann"] * 3
@@ -193,4 +195,5 @@ async def test_members_share_one_tree(tmp_path):
         write(book, {"hr/leave.md": "# Leave\n\nForty days."})
         await done(ann.transfer.work.import_paths(ImportRequest((str(book),))))
         await finds(ben, "forty", "Leave")
+        await reads(ben, "Leave", "# Leave\n\nForty days.")
         assert await folders(ben, "team") == after
