@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from pkn_protocol.invitations.text import read_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.support.inside import Inside, until
+from tests.support.inside import DEADLINE_SECONDS, Inside, until
 
 WEEK = 7 * 24 * 3_600_000
 
@@ -110,3 +111,26 @@ async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_pa
         assert (await b.network.joins.joins()).joins == ()
         [told] = (await b.library.news.news(limit=9, bundled=True)).joined
         assert (told.name, told.inviter) == ("Anna", True)
+
+
+async def test_a_second_join_waits_for_the_try_that_is_under_way(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    disk_is_free = threading.Event()
+    async with anna.running() as a:
+        request, anna.listen = JoinRequest(await invited(a)), f"127.0.0.1:{a.network.channel.port}"
+    async with bruno.running() as b:
+        assert (await b.network.joins.join(request)).state is JoinState.TRYING
+        [attempt] = b.network.joining.attempts.values()
+        attempt.due += 3600
+        async with anna.running():
+            busy = asyncio.create_task(anna.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
+            try:
+                b.network.joining.retry_all()
+                await until("the next try", lambda: attempt.trying and bool(b.network.channel.links))
+                attempt.again = False
+                second = asyncio.create_task(b.network.joins.join(request))
+                await until("the second join", lambda: attempt.again)
+            finally:
+                disk_is_free.set()
+            assert (await second).state is JoinState.JOINED
+            await busy

@@ -173,8 +173,7 @@ class Joining:
             attempt = self.attempts[saved.number] = Attempt(saved, saved.content, 0)
         attempt.saved = saved
         attempt.hurry(self._env.monotonic())
-        if not attempt.trying:
-            attempt.round_over.clear()
+        attempt.round_over.clear()
         self._wake.set()
         return attempt
 
