@@ -38,13 +38,14 @@ async def _home(request: web.Request) -> web.StreamResponse:
     on_phone = ON_PHONE in request.app
     if not on_phone and await services.identity.awaits_name():
         return go_to("/welcome")
-    near, news, mine, questions, watches = await asyncio.gather(
-        face.near(),
+    news, mine, questions, watches = await asyncio.gather(
         services.news.news(limit=_NEWS_LINES, bundled=True),
         services.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
         services.news.watches(),
     )
+    # After the news: the page is renewed only for notes that its digest lacks.
+    near = await face.near()
     return face.page(
         request,
         "home.html",
