@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from pkn_cli.output.foreign import harmless
-from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_system import system
+
+if TYPE_CHECKING:
+    from pkn_protocol.control.items import ItemDetail
 
 _ITEM = "bafyrei"
 _PERSON = "did:key:z6Mk"
