@@ -8,6 +8,7 @@ by itself and leaves nothing running.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
@@ -138,13 +139,13 @@ def tour(people: Sequence[Person], extra: Path | None) -> None:
     wait_for("answers by three people", lambda: len(authors(ada, "what makes lift: wing, sail, seed")) >= 3)
     ada.pkn("query", "what makes lift: wing, sail, seed", "--limit", "6")
     title("Bruno's note on the kingfisher is for those whom he trusts: Ada finds it, Chiara does not")
-    wait_for("the sealed note to arrive", lambda: finds_kingfisher(ada))
+    words = b"behind the old mill"
+    wait_for("the sealed note to arrive", lambda: finds_kingfisher(ada) and bool(files_with(ada, words)))
     ada.pkn("query", "kingfisher nests", "--limit", "1")
     chiara.pkn("query", "kingfisher nests", "--everyone", "--limit", "1")
     if finds_kingfisher(chiara):
         raise DemoFailed("Chiara found what was not meant for her")
-    words = b"behind the old mill"
-    if not (files_with(bruno, words) and files_with(ada, words)):
+    if not files_with(bruno, words):
         raise DemoFailed("words of the note are not found where they should be, so this search shows nothing")
     if found := files_with(chiara, words):
         raise DemoFailed(f"words of the note are in Chiara's files: {found}")
@@ -224,7 +225,12 @@ def finds_kingfisher(person: Person) -> bool:
 
 def files_with(person: Person, words: bytes) -> list[str]:
     """The files of somebody's home that hold some bytes."""
-    return [path.name for path in person.home.rglob("*") if path.is_file() and words in path.read_bytes()]
+    found = []
+    for path in filter(Path.is_file, person.home.rglob("*")):
+        # The daemon renames each backup that it has finished.
+        with contextlib.suppress(FileNotFoundError):
+            found += [path.name] if words in path.read_bytes() else []
+    return found
 
 
 def title(text: str) -> None:

@@ -31,8 +31,6 @@ STRANGERS = [did_key(AuthorId(Ed25519Key.from_seed(number.to_bytes(32)).public))
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
     async with open_office(tmp_path) as opened:
-        for member in opened.people[1:3]:
-            await until_read(member, "Handbook")
         yield opened
 
 

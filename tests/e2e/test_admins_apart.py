@@ -30,8 +30,6 @@ DAY_MS = 24 * 3_600_000
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
     async with open_office(tmp_path) as opened:
-        for member in opened.people[1:3]:
-            await until_read(member, "Handbook")
         yield opened
 
 

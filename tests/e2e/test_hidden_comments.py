@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from pathlib import Path
 
 from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.pages import CutRequest
+from tests.support.disk import files_with
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.homes import anna_and_bruno
 from tests.support.inside import Inside
@@ -28,12 +28,7 @@ WORDS = [b"qqtitle", b"qqless", b"qqtag", b"qqplan", b"qqhtml", b"qqlong", b"qqp
 
 
 def words_in(folder: Path) -> list[bytes]:
-    data = b""
-    for path in filter(Path.is_file, folder.rglob("*")):
-        # A running daemon renames the blocks and backups that it has finished.
-        with suppress(FileNotFoundError):
-            data += path.read_bytes()
-    return [word for word in WORDS if word in data]
+    return [word for word in WORDS if files_with(folder, word)]
 
 
 def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:

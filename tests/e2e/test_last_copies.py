@@ -13,6 +13,7 @@ import pkn_client
 from pkn_protocol.control.work import ImportRequest
 from pknd.storage.backup.rotation import KEPT, add_backup
 from pknd.storage.home import Home
+from tests.support.disk import files_with
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.machines import befriend, meet, until_read, write
@@ -36,10 +37,6 @@ async def take_in(person: Inside, path: Path) -> None:
     _ = [
         step async for step in person.daemon.transfer.work.import_paths(ImportRequest((str(path),), "public"))
     ]
-
-
-def files_with(folder: Path, words: bytes) -> set[Path]:
-    return {path for path in folder.rglob("*") if path.is_file() and words in path.read_bytes()}
 
 
 @pytest.mark.parametrize("form", FORMS)

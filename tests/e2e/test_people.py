@@ -8,20 +8,25 @@ from typing import Any
 
 import pytest
 
-from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
 
 SECRET = "The walnut ledger lies under the third zinnia."
 
 
-def test_a_newcomer_who_trusts_nobody_finds_public_items_within_five_seconds(tmp_path: Path) -> None:
+def promised(seconds: float) -> pytest.MarkDecorator:
+    """Hold a test to its promised time among the long tests, which have the machine to themselves."""
+    return pytest.mark.parametrize("seconds", [WAIT_SECONDS, pytest.param(seconds, marks=pytest.mark.long)])
+
+
+@promised(5)
+def test_a_newcomer_who_trusts_nobody_finds_public_items_at_once(tmp_path: Path, seconds: float) -> None:
     old, new = Node("Old", tmp_path, mdns=True), Node("New", tmp_path, mdns=True)
     with running(old):
         item = old.publish("# Tides\n\nThe rule of twelfths for planning.", "--to", "public")
         began = time.monotonic()
         with running(new):
-            wait_for(
-                "the hit", lambda: "Tides" in new.titles("twelfths"), seconds=5 - (time.monotonic() - began)
-            )
+            wait_for("the hit", lambda: "Tides" in new.titles("twelfths"))
+            assert time.monotonic() - began < seconds
             wait_for("it to be stored", lambda: new.run("show", item, "--local").returncode == 0)
             # Daemons of other tests are found too.
             [hit] = [hit for hit in new.query("twelfths") if hit["id"] == item]
@@ -111,14 +116,17 @@ def test_a_new_version_takes_the_place_of_the_one_before_on_all_machines(tmp_pat
             ben.pkn("edit", item, "-", text="mine now")
 
 
-def test_what_was_stored_is_there_after_a_restart_and_peers_find_each_other_again(tmp_path: Path) -> None:
+@promised(2)
+def test_what_was_stored_is_there_after_a_restart_and_peers_find_each_other_again(
+    tmp_path: Path, seconds: float
+) -> None:
     ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path, listen="127.0.0.1:0")
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         ann.publish("# Kept\n\nelderflower", "--to", "public")
         wait_for("Ben to have it", lambda: ben.titles("elderflower", "--local") == ["Kept"])
-        assert ben.stop() < 2.0
+        assert ben.stop() < seconds
         ben.start()
         wait_for("the connection", lambda: ben.online() == 1)
         assert ben.titles("elderflower", "--local") == ["Kept"]

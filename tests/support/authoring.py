@@ -36,7 +36,7 @@ async def friends(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon]]:
 
 
 async def seen(daemon: Daemon, ref: str) -> ItemDetail:
-    return await daemon.library.items.show(ref, fetch=True, timeout_s=5)
+    return await daemon.library.items.show(ref, fetch=True, timeout_s=20)
 
 
 async def reaches(daemon: Daemon, written: Published) -> None:

@@ -16,11 +16,13 @@ from typing import Any
 
 import pkn_client
 from pkn_client.client import Client
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEERS
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.records.ids import parse_did_key
 from pkn_system import system
 from pknd.social.people.recovery_writer import is_written
+from tests.support.disk import files_with
 from tests.support.forking import ForkedProcess, Forks
 
 PKN = Path(sys.executable).with_name("pkn")
@@ -173,9 +175,7 @@ class Node:
 
     def files_with(self, words: bytes) -> list[str]:
         """The files of the home that hold some bytes."""
-        # The index of the log has only numbers, and Windows lets nobody read its locked bytes.
-        files = (path for path in self.home.rglob("*") if path.name != "pkn.db-shm")
-        return [path.name for path in files if path.is_file() and words in path.read_bytes()]
+        return sorted(path.name for path in files_with(self.home, words))
 
     def asked_of_disk(self, statement: str, *values: object) -> list[tuple[Any, ...]]:
         """What the database says; the daemon, running or not, has nothing to do with it."""
@@ -218,12 +218,21 @@ def running(*nodes: Node) -> Iterator[None]:
 
 
 def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_SECONDS) -> None:
-    """Ask until it is so, or fail at the deadline."""
-    deadline = time.monotonic() + seconds
-    while not happened():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"waited {seconds:.0f} s in vain for {what}")
-        time.sleep(0.01)
+    """Ask until it is so, or fail at the deadline. An item that a command does not know may still arrive."""
+    began = time.monotonic()
+    while True:
+        unknown = None
+        try:
+            if happened():
+                return
+        except CommandFailed as error:
+            if ErrorCode.NO_SUCH_ITEM not in error.stderr:
+                raise
+            unknown = error
+        if (waited := time.monotonic() - began) > seconds:
+            raise AssertionError(f"waited {seconds:.0f} s in vain for {what}") from unknown
+        # Each question may cost a process, and takes the cores from the daemons that it waits for.
+        time.sleep(min(0.01 + waited / 10, 0.25))
 
 
 def trust_each_other(*nodes: Node) -> None:

@@ -9,6 +9,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -72,8 +74,18 @@ async def until(what: str, happened: Callable[[], bool]) -> None:
 
 async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: object) -> None:
     """Ask until the answer is the expected one, or fail at the deadline and say what it was."""
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while (answer := await asked()) != expected:
-        if time.monotonic() > deadline:
+    began = time.monotonic()
+    while (answer := await _answer(asked)) != expected:
+        if (waited := time.monotonic() - began) > DEADLINE_SECONDS:
             raise AssertionError(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}: {answer!r}")
-        await asyncio.sleep(0.005)
+        await asyncio.sleep(min(0.005 + waited / 10, 0.1))
+
+
+async def _answer(asked: Callable[[], Awaitable[object]]) -> object:
+    """An item that the daemon does not know may still arrive."""
+    try:
+        return await asked()
+    except DomainError as error:
+        if error.code != ErrorCode.NO_SUCH_ITEM:
+            raise
+        return error

@@ -13,6 +13,7 @@ from pknd.daemon import Daemon
 from pknd.network.channel.frames import FrameSocket
 from pknd.network.channel.link import Link
 from pknd.storage.store.records.lookup import get
+from tests.support.disk import files_with
 from tests.support.inside import Inside, until
 from tests.support.liar import Liar
 
@@ -67,7 +68,7 @@ class Tap:
 
 
 def on_disk(person: Inside, words: bytes) -> bool:
-    return any(words in path.read_bytes() for path in person.folder.rglob("*") if path.is_file())
+    return bool(files_with(person.folder, words))
 
 
 async def dial(one: Daemon, other: Daemon) -> Link:
@@ -75,6 +76,7 @@ async def dial(one: Daemon, other: Daemon) -> Link:
 
 
 async def in_step(daemon: Daemon, *, peers: int) -> None:
-    await until("all peers", lambda: len(daemon.network.sync.peers()) == peers)
-    for peer in daemon.network.sync.peers().values():
-        await peer.in_step.wait()
+    def states() -> list[bool]:
+        return [peer.in_step.is_set() for peer in daemon.network.sync.peers().values()]
+
+    await until("all peers to be in step", lambda: states() == [True] * peers)

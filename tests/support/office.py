@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pknd.social.people.circles import NamedCircles
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside, until_so
-from tests.support.machines import meet, write
+from tests.support.machines import meet, until_read, write
 
 
 class Office:
@@ -47,6 +47,8 @@ async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Offi
         if admin:
             await circles(anna).admin("aero", CircleRequest(("Bruno",)))
         await meet(chiara, bruno)
+        for member in (bruno, chiara):
+            await until_read(member, "Handbook")
         yield office
     finally:
         await office.stop(*office.running)

@@ -15,6 +15,7 @@ from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Item, Unknown
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
+from tests.support.disk import files_with
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, join, meet
 from tests.support.sharing import rows
@@ -55,8 +56,7 @@ async def test_links_and_comments_outlast_dropped_versions(tmp_path: Path) -> No
         await reaches(ben, last)
 
         assert (await ann.library.pages.drop_old(first.id)).versions == 19
-        stored = b"".join(path.read_bytes() for path in (tmp_path / "ann").rglob("*") if path.is_file())
-        assert b"qqhunter" not in stored and b"qqaside" not in stored
+        assert not any(files_with(tmp_path / "ann", word) for word in (b"qqhunter", b"qqaside"))
         await befriend(ann, cy)
         for one in (last, index):
             await reaches(cy, one)

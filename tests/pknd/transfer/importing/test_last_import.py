@@ -14,6 +14,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.storage.store.sources.imports import KEPT, begin_import, last_import, note_imported
+from tests.support.disk import files_with
 from tests.support.inside import Inside
 
 
@@ -78,5 +79,4 @@ async def test_the_name_of_a_retracted_file_is_in_no_file_of_the_home(tmp_path: 
         for one in (await daemon.library.items.listed(ListFilter())).items:
             await daemon.library.items.retract(one.id)
         assert await ann.env.store.erase_traces()
-        data = b"".join(path.read_bytes() for path in ann.folder.rglob("*") if path.is_file())
-    assert b"zanzibarine" not in data and b"quokkaland" not in data
+        assert not any(files_with(ann.folder, word) for word in (b"zanzibarine", b"quokkaland"))
