@@ -6,10 +6,11 @@ import gc
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import cache
 from importlib import import_module
 from pathlib import Path
@@ -17,6 +18,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
 from tests.support.forking import Forks
 from tests.windows import wine
@@ -103,7 +105,12 @@ if sys.platform == "win32":
         return {"selector": system.new_event_loop}
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
+    if not hasattr(config, "workerinput"):
+        # Otherwise one test's page takes the usual port while another's starts again, and answers for it.
+        for port in (PAGE_PORT, PAGE_PORT + 1):
+            with suppress(OSError):  # the user's own daemon has it
+                config.add_cleanup(socket.create_server(("127.0.0.1", port)).close)
     # A shell's background jobs ignore SIGINT. Commands would inherit that, and tests of Ctrl-C would hang.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # As in the daemon.

@@ -141,13 +141,6 @@ async def test_a_player_gets_the_part_that_it_asks_for(
         assert await answer.read() == bytes(range(10))
 
 
-@pytest.fixture
-def any_port(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Another test would take the usual port during a restart."""
-    monkeypatch.setattr("pknd.faces.web.page.PAGE_PORT", 0)
-
-
-@pytest.mark.usefixtures("any_port")
 async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, browser: Browser) -> None:
     await anna.daemon.faces.browser.stop()
     again = await anna.daemon.faces.browser.open()

@@ -28,11 +28,7 @@ async def downloaded(browser: Browser, path: str) -> bytes:
         return await answer.read()
 
 
-async def test_a_page_once_opened_is_there_after_a_restart(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    # Another test would take the usual port during the restart.
-    monkeypatch.setattr("pknd.faces.web.page.PAGE_PORT", 0)
+async def test_a_page_once_opened_is_there_after_a_restart(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
         async with anna.running() as daemon, session.get(await daemon.faces.browser.open()) as answer:
