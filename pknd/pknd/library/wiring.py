@@ -101,8 +101,10 @@ class LibraryWing:
         network.records_came.add(lambda taken: repeated.arrived(taken.cited))
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
-        # A retraction may have waited for a circle's list of members too.
-        people.refreshed.add(repeated.look_for_work)
+        # Lists of members and removals of devices come with a circle's keys, and cause only a refresh.
+        people.refreshed.add(
+            repeated.look_for_work, self.pages.accepting.look_for_work, self.remark_relay.look_for_work
+        )
         # It is news that somebody joined by an invitation, or joined or left a circle.
         social.people.refreshed.add(gatherer.wake_followers)
         social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)

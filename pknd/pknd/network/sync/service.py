@@ -59,6 +59,8 @@ REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
 _LONGEST_SLEEP_S = 60.0
 """The clock may be set meanwhile, and the time that the machine named has then come earlier."""
+_MOST_KEEPING = 64
+"""Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
 
 Arrived = Callable[[Taken, PeerLink], Awaitable[None]]
 
@@ -86,7 +88,7 @@ class Sync:
         self._refresh_due = Wakeup()
         self._refreshing = asyncio.Lock()
         self._keeping = Tasks()
-        """Checked batches outlive their connection: the daemon must hear of all that it stores."""
+        self._room_to_keep = asyncio.Semaphore(_MOST_KEEPING)
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
@@ -357,7 +359,7 @@ class Sync:
             view = self._people.view
             rule = partial(is_late_retraction, view, self._epochs)
             checked = await self._intake.check(sealed, (view.neighbours | view.former).__contains__, rule)
-            await asyncio.shield(self._keeping.begin(keep(checked)))
+            await self._to_the_end(partial(keep, checked))
 
     async def _grants_for(self, peer: PeerConnection) -> Sequence[bytes]:
         try:
@@ -390,7 +392,14 @@ class Sync:
         except Exception as error:
             self._not_stored(effect, error)
             return
-        await asyncio.shield(self._keeping.begin(self._keep(checked, effect, peer)))
+        await self._to_the_end(partial(self._keep, checked, effect, peer))
+
+    async def _to_the_end(self, keep: Callable[[], Awaitable[None]]) -> None:
+        """Let a write outlive its connection: the daemon must hear of all that it stores."""
+        await self._room_to_keep.acquire()
+        keeping = self._keeping.begin(keep())
+        keeping.add_done_callback(lambda _: self._room_to_keep.release())
+        await asyncio.shield(keeping)
 
     async def _keep(self, checked: Checked, effect: e.StoreBatch, peer: PeerConnection) -> None:
         try:
