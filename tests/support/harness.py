@@ -219,7 +219,7 @@ def running(*nodes: Node) -> Iterator[None]:
 
 def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_SECONDS) -> None:
     """Ask until it is so, or fail at the deadline. An item that a command does not know may still arrive."""
-    began = time.monotonic()
+    deadline = time.monotonic() + seconds
     while True:
         unknown = None
         try:
@@ -229,10 +229,9 @@ def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_S
             if ErrorCode.NO_SUCH_ITEM not in error.stderr:
                 raise
             unknown = error
-        if (waited := time.monotonic() - began) > seconds:
+        if time.monotonic() > deadline:
             raise AssertionError(f"waited {seconds:.0f} s in vain for {what}") from unknown
-        # Each question may cost a process, and takes the cores from the daemons that it waits for.
-        time.sleep(min(0.01 + waited / 10, 0.25))
+        time.sleep(0.01)
 
 
 def trust_each_other(*nodes: Node) -> None:

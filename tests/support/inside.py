@@ -74,11 +74,11 @@ async def until(what: str, happened: Callable[[], bool]) -> None:
 
 async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: object) -> None:
     """Ask until the answer is the expected one, or fail at the deadline and say what it was."""
-    began = time.monotonic()
+    deadline = time.monotonic() + DEADLINE_SECONDS
     while (answer := await _answer(asked)) != expected:
-        if (waited := time.monotonic() - began) > DEADLINE_SECONDS:
+        if time.monotonic() > deadline:
             raise AssertionError(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}: {answer!r}")
-        await asyncio.sleep(min(0.005 + waited / 10, 0.1))
+        await asyncio.sleep(0.005)
 
 
 async def _answer(asked: Callable[[], Awaitable[object]]) -> object:

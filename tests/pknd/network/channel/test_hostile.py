@@ -291,7 +291,7 @@ async def test_a_vanished_peer_is_noticed_by_a_check(make: PartyFactory, short: 
 
 
 async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Limits) -> None:
-    ada = await make("ada", limits=replace(short, unfinished_per_network=3))
+    ada = await make("ada", limits=replace(short, unfinished_per_network=3, handshake_seconds=60.0))
     waiting = [await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context()) for _ in range(3)]
     with pytest.raises((ConnectionError, ssl.SSLError)):
         await asyncio.open_connection(LOOPBACK, ada.port, ssl=client_context())
