@@ -17,6 +17,15 @@ def files_with(folder: Path, words: bytes) -> set[Path]:
     raise AssertionError(f"files in {folder} keep vanishing")
 
 
+def bytes_in(folder: Path) -> int:
+    """Add up the files below a folder. One that is renamed meanwhile may be left out."""
+    total = 0
+    for path in filter(Path.is_file, folder.rglob("*")):
+        with suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
+
+
 def _holds(path: Path, words: bytes) -> bool:
     # The index of the log has only numbers, and Windows lets nobody read its locked bytes.
     return path.name != "pkn.db-shm" and path.is_file() and words in path.read_bytes()

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pkn_client
 from pkn_client.transport import JsonObject
+from tests.support.disk import bytes_in
 from tests.support.harness import Node, trust_each_other, wait_for
 
 MB = 1024 * 1024
@@ -42,7 +43,7 @@ def until_some_came(node: Node, item: str, least: int) -> None:
 
 def on_disk(node: Node) -> int:
     """Bytes of blocks, whole or begun."""
-    return sum(path.stat().st_size for path in (node.home / "blocks").rglob("*") if path.is_file())
+    return bytes_in(node.home / "blocks")
 
 
 def published(ann: Node, ben: Node, path: Path, audience: str) -> str:
