@@ -210,16 +210,16 @@ class Fetcher:
         if fetching is None:
             raise LookupError("an item without content")
         fetching.followers += 1
-        fetching.download.is_abandoned = False
         try:
             yield fetching
         finally:
             fetching.followers -= 1
             if not fetching.followers and not fetching.goes_on and not fetching.is_over:
                 fetching.download.is_abandoned = True
+                # It may end at any moment now, so the next follower gets a new one.
+                self._running.pop(held.rowid, None)
                 if not fetching.download.has_all:
                     fetching.task.cancel()
-                    self._running.pop(held.rowid, None)
 
     async def stop(self) -> None:
         await self._tasks.stop()

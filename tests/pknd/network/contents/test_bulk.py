@@ -27,7 +27,7 @@ from pknd.daemon import Daemon
 from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.contents import block_provider, download, missing_blocks
-from pknd.network.contents.block_writer import ReceivedBlock
+from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.store.contents.blocks import bytes_used, get_block, is_complete
 from pknd.storage.store.contents.files import BlockFiles
@@ -327,6 +327,38 @@ async def test_a_reader_who_leaves_with_the_last_byte_leaves_a_content_that_is_c
         await until("the fetch to end", lambda: not ben.daemon.network.fetcher._tasks)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         assert ben.env.store.read_now(lambda db: is_complete(db, row))
+
+
+async def test_a_reader_who_comes_while_an_abandoned_fetch_closes_gets_the_content(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A browser leaves and comes again at each seek in a film."""
+    is_closing, may_go_on, close = asyncio.Event(), asyncio.Event(), BlockWriter.close
+
+    async def slow(self: BlockWriter) -> None:
+        is_closing.set()
+        await may_go_on.wait()
+        await close(self)
+
+    monkeypatch.setattr(BlockWriter, "close", slow)
+    # As when all blocks that it knows of so far are on their way to the disk.
+    monkeypatch.setattr(download.ContentDownload, "has_all", True)
+    data = content("a seek")
+    async with three(tmp_path) as (ann, ben, _):
+        delay_chunks(ann, may_go_on.wait)
+        item = await published(ann, written(tmp_path, data))
+        await arrived(ben, item)
+        running = ben.daemon.network.fetcher._running
+        try:
+            first = asyncio.create_task(whole(ben, item))
+            await until("the first reader", lambda: bool(running))
+            first.cancel()
+            await until("the fetch to close", is_closing.is_set)
+            second = asyncio.create_task(whole(ben, item))
+            await until("the second reader", lambda: any(one.followers for one in running.values()))
+        finally:
+            may_go_on.set()
+        assert await second == data
 
 
 async def test_a_fetch_that_ends_while_the_disk_works_waits_for_it(
