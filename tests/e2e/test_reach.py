@@ -122,7 +122,8 @@ def test_a_common_friend_connects_directly_where_routers_allow_it_and_relays_els
             table = anna.run("peers").stdout
             assert "online, through Hugo" in table
             assert "online, direct" in table
-            assert (anna.peer(chiara)["found"], anna.peer(chiara)["addresses"]) == ("introduced", [])
+            wait_for("the meeting to be noted", lambda: anna.peer(chiara)["found"] == "introduced")
+            assert anna.peer(chiara)["addresses"] == []
             for reader in (anna, hugo):
                 item, content = publish_file(chiara, reader)
                 assert fetched(reader, item) == content
