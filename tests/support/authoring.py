@@ -10,6 +10,7 @@ import pytest
 
 from pkn_protocol.control.items import ItemDetail, Published, PublishRequest
 from pkn_protocol.control.query import Hit, QueryRequest
+from pkn_protocol.control.remarks import Remark
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
@@ -39,7 +40,7 @@ async def seen(daemon: Daemon, ref: str) -> ItemDetail:
     return await daemon.library.items.show(ref, fetch=True, timeout_s=20)
 
 
-async def reaches(daemon: Daemon, written: Published) -> None:
+async def reaches(daemon: Daemon, written: Published | Remark) -> None:
     """Wait until somebody has a version."""
 
     async def is_here() -> bool:
