@@ -324,14 +324,13 @@ class ItemDetail:
     """The user's next edit goes on from this."""
     begun_by: Contributor | None = None
     """The item's first writer, if `author` is a later editor."""
+    author_left: bool = False
+    """The item is for a circle that `author` is no longer in."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:
             return self
         return replace(self, text=waiting.text, title=waiting.title, tags=waiting.tags, shown=waiting.shown)
-
-    author_left: bool = False
-    """The item is for a circle that `author` is no longer in."""
 
 
 @dataclass(frozen=True, slots=True)
