@@ -65,6 +65,10 @@ def _lacks(what: str) -> str | None:
         from tests.support.models import why_no_model
 
         return why_no_model()
+    if what == "release":
+        from tests.support.released import why_no_release
+
+        return why_no_release()
     if what == "posix":
         return "it uses modes, signals, links or names that Windows lacks" if os.name == "nt" else None
     if what == "wine":

@@ -1,0 +1,87 @@
+"""A released pkn as a real daemon and command, taken from git history. Mark such tests `needs("release")`."""
+
+from __future__ import annotations
+
+import io
+import os
+import subprocess
+import sys
+import sysconfig
+import tarfile
+import venv
+import zlib
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from pkn_system import system
+from tests.support.harness import Node
+
+RELEASES = {"0.3.0": "7de32090baac44936ee09208777ed047a828e191"}
+_REPOSITORY = Path(__file__).parents[2]
+
+
+class ReleasedNode(Node):
+    """A person who runs a release. Unless started, it is the old `pkn` for another node of the same name."""
+
+    def __init__(
+        self, name: str, folder: Path, version: str = "0.3.0", *, listen: str = "127.0.0.1:0"
+    ) -> None:
+        super().__init__(name, folder, listen=listen)
+        self.python = str(_path(_installed(version), "scripts") / "python")
+        self.forks = None
+        self.command = (self.python, "-P", "-m", "pkn_cli")
+
+    def launch(self) -> None:
+        self.home.parent.mkdir(parents=True, exist_ok=True)
+        command = [self.python, "-P", "-m", "pknd", "--home", str(self.home), "--name", self.name]
+        command += ["--listen", self.listen, "--no-mdns", "--log-level", "debug"]
+        with self.log_path.open("ab") as log:
+            self.process = system.start_apart(command, stdout=log, stderr=log, environment=self.environment)
+
+
+def why_no_release() -> str | None:
+    try:
+        _git("rev-list", "--no-walk", *RELEASES.values())
+    except (OSError, subprocess.CalledProcessError):
+        return "git or the history with the releases is absent; a shallow clone needs git fetch --unshallow"
+    return None
+
+
+def _git(*words: str) -> bytes:
+    return subprocess.run(["git", *words], cwd=_REPOSITORY, capture_output=True, check=True).stdout
+
+
+def _path(environment: Path, name: str) -> Path:
+    return Path(sysconfig.get_path(name, "venv", {"base": str(environment)}))
+
+
+@cache
+def _installed(version: str) -> Path:
+    """Return a virtual environment with the release. Parallel workers see it whole or not at all."""
+    folder = _REPOSITORY / "build" / "releases" / f"{version}-{zlib.crc32(os.fsencode(sys.executable)):x}"
+    if not folder.exists():
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with TemporaryDirectory(dir=folder.parent) as scratch:
+            _install(version, Path(scratch, "new"))
+            try:
+                Path(scratch, "new").rename(folder)
+            except OSError:
+                if not folder.exists():  # otherwise another worker was first
+                    raise
+    return folder
+
+
+def _install(version: str, folder: Path) -> None:
+    """Install a release on today's dependencies. PYTHONPATH would not reach the daemon's child processes."""
+    venv.create(folder, symlinks=os.name != "nt")
+    packages = _path(folder, "purelib")
+    for part in ("protocol", "pknd", "cli"):
+        with tarfile.open(fileobj=io.BytesIO(_git("archive", f"{RELEASES[version]}:{part}"))) as archive:
+            archive.extractall(packages, filter="data")
+    about = packages / f"pknd-{version}.dist-info"
+    about.mkdir()
+    (about / "METADATA").write_text(f"Metadata-Version: 2.1\nName: pknd\nVersion: {version}\n")
+    dependencies = sysconfig.get_path("purelib")
+    (packages / "dependencies.pth").write_text(f"import site; site.addsitedir({dependencies!a})\n")
+    subprocess.run([sys.executable, "-m", "compileall", "-q", packages], check=True)
