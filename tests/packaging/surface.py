@@ -2,6 +2,8 @@
 
 A line is a name and its parts. A part of a call is `name`, `name=` with a default, or `*name` if it is
 given by keyword alone. Plain defaults of the control API's shapes are listed, since clients leave them out.
+
+Other programs need only `control` of `pkn_protocol`. Its other names are private, unless a listing has them.
 """
 
 from __future__ import annotations
@@ -18,8 +20,8 @@ from typing import Any
 
 import click
 
-import pkn_protocol
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
+from pkn_protocol import control
 from pkn_protocol.control.routes import all_routes
 from pknd.main import _parser
 from pknd.storage.config.settings import SETTINGS
@@ -100,10 +102,8 @@ def program() -> Entries:
 
 def main() -> None:
     sections = {"program": program()}
-    modules = [one.name for one in walk_packages(pkn_protocol.__path__, "pkn_protocol.")]
-    for module in map(
-        import_module, ["pkn_cli.client", "pkn_client", "pkn_client.client", "pkn_protocol", *modules]
-    ):
+    shapes = [one.name for one in walk_packages(control.__path__, "pkn_protocol.control.")]
+    for module in map(import_module, ["pkn_client", *(name for name in shapes if "._" not in name)]):
         sections[module.__name__] = _python(module, "", _defined(module))
     for title, entries in sections.items():
         print(f"# {title}")

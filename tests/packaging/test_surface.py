@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.packaging.surface import members, parameters, program
+from tests.packaging.surface import main, members, parameters, program
 
 RELEASES = sorted(Path(__file__).with_name("released").glob("*.txt"))
 
@@ -67,3 +67,13 @@ def test_nothing_that_was_released_is_gone(release: Path) -> None:
 )
 def test_a_loss_is_noticed(listing: str) -> None:
     assert list(losses(listing))
+
+
+def test_the_next_release_promises_only_what_other_programs_need(capsys: pytest.CaptureFixture[str]) -> None:
+    main()
+    listing = capsys.readouterr().out
+    sections = {line[2:] for line in listing.splitlines() if line.startswith("# ")}
+    shapes = {name for name in sections if name.startswith("pkn_protocol.control.")}
+    assert "pkn_protocol.control.items" in shapes
+    assert sections - shapes == {"program", "pkn_client"}
+    assert not list(losses(listing))
