@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import tomllib
 from collections.abc import Iterator
-from importlib.metadata import version
+from pathlib import Path
 
 import click
 
@@ -18,8 +19,9 @@ def manual_page() -> str:
 
 
 def _lines() -> Iterator[str]:
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
     yield '.\\" written by tools/docs/generate.py'
-    yield f'.TH PKN 1 "" "pkn {version("pknd")}"'
+    yield f'.TH PKN 1 "" "pkn {project["version"]}"'
     yield ".SH NAME"
     yield "pkn \\- keep, find and share what you know with the people around you"
     yield ".SH SYNOPSIS"
