@@ -15,8 +15,8 @@ from pkn_protocol.control.invitations import JoinState
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
-from pknd.social.trust.circles import sign_grants
-from pknd.social.trust.named_circles import take_rosters
+from pknd.social.circles.rosters import take_rosters
+from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.social.circles import epochs
 from tests.support import machines
 from tests.support.inside import Inside, until, until_so

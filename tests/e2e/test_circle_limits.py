@@ -15,9 +15,9 @@ from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import DeviceId, did_key
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
-from pknd.social.trust.circles import sign_grants
-from pknd.social.trust.named_circles import take_rosters
-from pknd.social.trust.renewal import renew_circles
+from pknd.social.circles.renewal import renew_circles
+from pknd.social.circles.rosters import take_rosters
+from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.social.circles import epochs_of
 from tests.support.inside import Inside, until

@@ -17,7 +17,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
-from pknd.social.trust.named_circles import write_roster
+from pknd.social.circles.rosters import write_roster
 from pknd.storage.store.settings import get_setting
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside, until, until_so

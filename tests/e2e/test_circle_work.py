@@ -17,7 +17,7 @@ from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.trust import quotas
 from pknd.network.contents import mirror
 from pknd.network.reach.holders import reach_holder
-from pknd.social.trust.holders import kept_files
+from pknd.social.circles.holders import kept_files
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import of_kind
 from tests.support.inside import Inside, until, until_so

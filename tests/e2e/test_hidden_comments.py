@@ -86,7 +86,7 @@ async def test_followed_folders_cuttings_and_served_feeds_leave_comments_out(tmp
         (vault / "offer.md").write_text(OFFER.replace("Offer", "Better") + "%%qqsaid%%\n")
         own = await a.library.items.publish(PublishRequest(text=OFFER, audience="private"))
         for text in (OFFER.replace("Offer", "Part"), "%%qqall%% Untold <!-- qqhtml -->"):
-            await a.library.pages.cut(own.id, CutRequest(text=text, audience="public", widen=True))
+            await a.library.editing.cut(own.id, CutRequest(text=text, audience="public", widen=True))
         await until_read(bruno, "Better", "Part", "Untold")
         assert words_in(bruno.folder) == []
         secret = (await a.transfer.own_feeds.serve(FeedChoice())).address.split("/")[-2]

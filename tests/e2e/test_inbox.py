@@ -15,7 +15,7 @@ from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
-from pknd.library.authoring.verdicts import YEAR_MS
+from pknd.library.remarks.verdicts import YEAR_MS
 from pknd.storage.store.records.lookup import get
 from tests.support.inside import Inside, until_so
 from tests.support.machines import meet

@@ -21,7 +21,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import did_key
-from pknd.library.items.verifier import Verifier
+from pknd.library.contents.verifier import Verifier
 from pknd.main import HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store

@@ -19,7 +19,7 @@ from pkn_protocol.control.references import item_link
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
-from pknd.library.items.embeds import MOST_EMBEDS
+from pknd.library.links.embeds import MOST_EMBEDS
 from tests.support.inside import Inside, until
 from tests.support.machines import befriend, key, meet, until_read
 from tests.support.page import Browser

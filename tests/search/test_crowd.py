@@ -16,7 +16,7 @@ from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import parse_query
-from pknd.library.items.remarks import comments_of
+from pknd.library.remarks.views import comments_of
 from pknd.library.search.comments import with_commented
 from pknd.library.search.local import local_query, statistics_of
 from pknd.library.search.strangers import Strangers

@@ -20,7 +20,7 @@ async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Publis
 
 
 async def move(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
-    done = await daemon.library.pages.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
+    done = await daemon.library.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
     assert done.published is not None
     return done.published
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.records.ids import AuthorId
-from pknd.social.people.circles import NamedCircles
+from pknd.social.circles.service import NamedCircles
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside, until_so
 from tests.support.machines import meet, until_read, write

@@ -18,7 +18,7 @@ import pytest
 
 import pkn_client
 from pkn_system import system
-from pknd.formats.capture.regular_files import open_regular
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.home import open_home
 from tests.support.documents import docx
 from tests.support.foreign_exports import enex, enex_note

@@ -42,19 +42,20 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress, Ve
 from pkn_protocol.values import value_class
 from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
-from pknd.library.authoring.duplicates import DuplicateItems
-from pknd.library.authoring.remarks import Remarks
-from pknd.library.items.collections import Collections
-from pknd.library.items.pages import Pages
-from pknd.library.items.service import Items
+from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.editing.service import Editing
+from pknd.library.items import Items
 from pknd.library.news.service import NewsFeed
+from pknd.library.reading.collections import Collections
+from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
+from pknd.library.sources.duplicates import DuplicateItems
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
 from pknd.network.invitations.service import InvitationDesk
 from pknd.network.peers.service import PeerDirectory
-from pknd.social.people.circles import NamedCircles
+from pknd.social.circles.service import NamedCircles
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
@@ -178,7 +179,8 @@ class Services:
     identity: Identity
     collections: Collections
     items: Items
-    pages: Pages
+    editing: Editing
+    readers: ItemReaders
     remarks: Remarks
     work: WorkService
     folders: FoldersService

@@ -43,7 +43,7 @@ class FacesWing:
             storage.backups,
             library.meaning,
         )
-        report.add_check(library.pages.old_versions.alerts, slow=True)
+        report.add_check(library.editing.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(library.meaning.alerts)

@@ -1,5 +1,5 @@
 """Foreign files and web pages.
 
 `capture` reads notes, `media` parses other formats in a confined process, `html` renders texts,
-and `http_client` fetches pages. Read `capture/files.py` first.
+and `http_client` fetches web pages. Read `capture/files/reading.py` first.
 """

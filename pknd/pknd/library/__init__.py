@@ -1,5 +1,5 @@
 """Writing, reading and finding items.
 
-`authoring` signs items, `items` shows them, `search` finds them, and `news` reports new ones.
-Read `authoring/publisher.py` first.
+Each package holds one subject, whether it reads or writes. `items.py` offers them to the faces.
+Read `publishing/publisher.py` first.
 """

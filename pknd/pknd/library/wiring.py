@@ -9,25 +9,26 @@ from importlib.metadata import version
 from pknd.base.tasks import Loop
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
-from pknd.library.authoring.duplicates import DuplicateItems
-from pknd.library.authoring.publisher import Publisher
-from pknd.library.authoring.remark_relay import RemarkRelay
-from pknd.library.authoring.remarks import Remarks
-from pknd.library.authoring.web_pages import PageFetcher
-from pknd.library.items.collections import Collections
-from pknd.library.items.media import Media
-from pknd.library.items.pages import Pages
-from pknd.library.items.repeated_moves import RepeatedMoves
-from pknd.library.items.service import Items
-from pknd.library.items.summaries import online_holders
+from pknd.library.audience_changes.repeats import RepeatedMoves
+from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.contents.previews import Media
+from pknd.library.editing.service import Editing
+from pknd.library.items import Items
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.web_pages import PageFetcher
+from pknd.library.reading.collections import Collections
+from pknd.library.reading.summaries import online_holders
+from pknd.library.remarks.relay import RemarkRelay
+from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.reading import TextReader
 from pknd.library.search.responder import Responder
 from pknd.library.search.service import Queries
 from pknd.library.search.shared_items import SharedItems
+from pknd.library.sources.duplicates import DuplicateItems
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.handlers import PeerHandlers
 from pknd.network.sync.intake import Taken
@@ -92,18 +93,19 @@ class LibraryWing:
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
         )
-        self.pages = Pages(env, config, people, publisher, items)
-        network.records_came.add(lambda taken: self.pages.accepting.arrived(taken.cited))
-        social.changed.add(self.pages.accepting.look_for_work)
+        self.editing = Editing(env, config, people, publisher, items)
+        self.readers = ItemReaders(env, publisher, items)
+        network.records_came.add(lambda taken: self.editing.accepting.arrived(taken.cited))
+        social.changed.add(self.editing.accepting.look_for_work)
         self.repeated_moves = repeated = RepeatedMoves(
-            env, self.pages.readers, lambda: any(map(sync.is_catching_up, channel.links.values()))
+            env, self.readers, lambda: any(map(sync.is_catching_up, channel.links.values()))
         )
         network.records_came.add(lambda taken: repeated.arrived(taken.cited))
         sync.on_arrival(self._arrived)
         network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
         # Lists of members and removals of devices come with a circle's keys, and cause only a refresh.
         people.refreshed.add(
-            repeated.look_for_work, self.pages.accepting.look_for_work, self.remark_relay.look_for_work
+            repeated.look_for_work, self.editing.accepting.look_for_work, self.remark_relay.look_for_work
         )
         # It is news that somebody joined by an invitation, or joined or left a circle.
         social.people.refreshed.add(gatherer.wake_followers)
@@ -111,7 +113,7 @@ class LibraryWing:
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "edits": lambda: self.pages.accepting.run(lambda: sync.progress().known > 0),
+            "edits": lambda: self.editing.accepting.run(lambda: sync.progress().known > 0),
             "moves": repeated.run,
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,

@@ -17,7 +17,7 @@ from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
-from pknd.social.trust.circle_quota import circle_quota
+from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.floors import floors

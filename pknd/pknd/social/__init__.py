@@ -1,5 +1,5 @@
 """People and their rights.
 
-`people` changes trust, names and circles. `trust` derives distances, audiences and keys from them.
+`people` changes trust and names, and `circles` changes members. `trust` derives distances and audiences.
 Read `trust/view.py` first.
 """

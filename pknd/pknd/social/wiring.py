@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pknd.base.listeners import Listeners
-from pknd.social.people.circles import NamedCircles
+from pknd.social.circles.service import NamedCircles
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import Recovery

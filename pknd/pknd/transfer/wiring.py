@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable
 
 from pknd.base.tasks import Loop
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.authoring.retract import Retracting
-from pknd.library.items.verifier import Verifier
+from pknd.library.audience_changes.retract import Retracting
+from pknd.library.contents.verifier import Verifier
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.mdns import has_network
 from pknd.network.wiring import NetworkWing

@@ -20,7 +20,7 @@ from pkn_protocol.control.work import (
     VerifySummary,
 )
 from pknd.formats.capture.exports.formats import is_feed_list
-from pknd.library.items.verifier import Verifier
+from pknd.library.contents.verifier import Verifier
 from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_in import BundleImport, bundles_in
 from pknd.transfer.feeds.service import FeedService

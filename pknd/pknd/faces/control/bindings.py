@@ -38,7 +38,7 @@ from pknd.faces.control.edit_bases import EditBases
 from pknd.faces.control.requests import number_of, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
-from pknd.formats.capture.comments import without_comments
+from pknd.formats.capture.syntax.comments import without_comments
 
 
 def bind_all(router: Router, services: Services) -> None:
@@ -109,10 +109,10 @@ def _items(router: Router, to: Services) -> None:
         return await send_content(request, content)
 
     def merge(ref: str, wait: items.Wait, asked: pages.MergeRequest) -> Awaitable[pages.Merged]:
-        return to.pages.merge(ref, asked, timeout_s=_seconds(wait))
+        return to.editing.merge(ref, asked, timeout_s=_seconds(wait))
 
     def changes(ref: str, asked: pages.Comparison) -> Awaitable[pages.Changes]:
-        return to.pages.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
+        return to.editing.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
 
     bind = router.bind
     bind(items.PUBLISH, to.items.publish)
@@ -124,11 +124,11 @@ def _items(router: Router, to: Services) -> None:
     bind(items.RETRACT, lambda ref, asked: to.items.retract(ref, archive=asked.archive))
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
-    bind(comments.DECLINE, to.pages.decline)
-    bind(readers.CHANGE_READERS, to.pages.change_readers)
-    bind(pages.CUT, to.pages.cut)
+    bind(comments.DECLINE, to.editing.decline)
+    bind(readers.CHANGE_READERS, to.readers.change)
+    bind(pages.CUT, to.editing.cut)
     bind(pages.CHANGES, changes)
-    bind(pages.DROP_HISTORY, to.pages.drop_old)
+    bind(pages.DROP_HISTORY, to.editing.drop_old)
     bind(comments.COMMENT, to.items.comment)
     bind(remarks.ADD_COMMENT, to.remarks.comment)
     bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value))

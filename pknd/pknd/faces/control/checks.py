@@ -14,7 +14,7 @@ from pkn_protocol.control.pages import CutRequest
 from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.limits import TIME_MOST
 from pknd.base.errors import DomainError
-from pknd.formats.capture.own_database import refuse_database
+from pknd.formats.capture.files.regular_files import refuse_database
 
 
 def check(body: Any) -> None:

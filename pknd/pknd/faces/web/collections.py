@@ -18,7 +18,7 @@ from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.reading import rendered
 from pknd.faces.web.trees import TreeView, tree_around
 from pknd.faces.web.versions import may_edit
-from pknd.library.items.collections import no_folder
+from pknd.library.reading.collections import no_folder
 
 _LISTED, _RECENT, _CHANGES, _NAMED = 100, 6, 50, 10
 _FETCH_SECONDS = 2.0

@@ -18,8 +18,8 @@ from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.pending import PendingFile
 from pknd.faces.web.preview import preview_of
 from pknd.faces.web.words import listed
-from pknd.library.authoring.uploads import embedded, hidden_names, with_ids
-from pknd.social.trust.circles import PRIVATE
+from pknd.library.publishing.uploads import embedded, hidden_names, with_ids
+from pknd.social.trust.own_circles import PRIVATE
 
 
 class Sheet:

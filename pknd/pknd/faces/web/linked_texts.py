@@ -19,10 +19,10 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import Find, cleaned
-from pknd.library.authoring.link_titles import name_in_link
-from pknd.library.items.embeds import Embeds, Text
-from pknd.library.items.links import Links
-from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.library.links.embeds import Embeds, Text
+from pknd.library.links.resolved import Links
+from pknd.library.links.titles import name_in_link
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
 """For all embedded notes of a page. Later ones stay links."""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from markupsafe import Markup
 
 from pkn_protocol.control.comments import Mention
-from pknd.formats.capture.at_signs import AT_SIGN, NAME_END
+from pknd.formats.capture.syntax.at_signs import AT_SIGN, NAME_END
 
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _NO_PROSE = re.compile(r"<(/?)(?:a|code|pre|math)[\s>]")

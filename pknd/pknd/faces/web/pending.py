@@ -16,7 +16,7 @@ from typing import IO
 
 from pkn_protocol.control.items import MOST_COPIED_BYTES
 from pkn_protocol.values import value_class
-from pknd.library.authoring.uploads import name_on_disk
+from pknd.library.publishing.uploads import name_on_disk
 
 _MOST_BYTES = 4 * MOST_COPIED_BYTES
 """Four full forms. Beyond that the oldest files go, and their form asks for them again."""

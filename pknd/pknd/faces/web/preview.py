@@ -18,13 +18,13 @@ from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.linked_texts import clean, new_pages, with_embeds
 from pknd.faces.web.pending import PendingFile
 from pknd.faces.web.words import few
-from pknd.formats.capture.comments import without_comments
+from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.diagrams import DRAWN
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import Find
-from pknd.library.authoring.link_titles import name_in_link
-from pknd.library.items.embeds import Text, assembled
-from pknd.library.items.links import EMBEDDED, PICTURES, Links
+from pknd.library.links.embeds import Text, assembled
+from pknd.library.links.resolved import EMBEDDED, PICTURES, Links
+from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
 """Markdown would make headings and quotations of these lines."""

@@ -25,9 +25,9 @@ from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import measures
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.tasks import with_buttons
-from pknd.library.authoring.link_targets import named_item
-from pknd.library.items.embeds import Text, assembled
-from pknd.library.items.links import PICTURES, player_of
+from pknd.library.links.embeds import Text, assembled
+from pknd.library.links.resolved import PICTURES, player_of
+from pknd.library.links.targets import named_item
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0

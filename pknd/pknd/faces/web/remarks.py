@@ -14,7 +14,7 @@ from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagReques
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.library.authoring.remarks import PASSES_ON
+from pknd.library.remarks.service import PASSES_ON
 
 
 def routes() -> list[web.RouteDef]:
@@ -37,7 +37,7 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
         face, ref = request.app[FACE], request.match_info["item"]
         fields = await face.form(request)
         # The form has promised the readers of the item that it names.
-        await face.services.pages.readers.check_unmoved(ref)
+        await face.services.readers.check_unmoved(ref)
         part = await act(face, ref, fields)
         return go_to(f"/items/{ref}#{part}")
 
@@ -51,7 +51,7 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
     else:
-        await face.services.pages.readers.check_unmoved(ref)
+        await face.services.readers.check_unmoved(ref)
         request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
         written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings

@@ -35,7 +35,7 @@ async def _page(request: web.Request, **told: Any) -> web.StreamResponse:
 async def _change(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
-    wanted, change = _wanted(fields), face.services.pages.readers.change
+    wanted, change = _wanted(fields), face.services.readers.change
     circles = [one.name for one in await face.circles()]
     if field(fields, "kind") == "usual" and field(fields, "to") in circles:
         wanted = replace(wanted, kind=Kind.PAGE)

@@ -46,7 +46,7 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
 
 async def _decline(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    declined = await face.services.pages.decline(field(await face.form(request), "suggestion"))
+    declined = await face.services.editing.decline(field(await face.form(request), "suggestion"))
     return go_to(f"/items/{request.match_info['item']}#c-{declined.id}")
 
 

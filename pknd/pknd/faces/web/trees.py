@@ -8,7 +8,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP
 from pknd.faces.web.face import Face, Near
-from pknd.library.items.collections import Branch
+from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Entry
 
 SIDEBAR_ROWS = 30

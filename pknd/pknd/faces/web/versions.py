@@ -43,7 +43,7 @@ def may_edit(item: ItemDetail) -> bool:
 async def _changes(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     before, after = request.query.get("from") or None, request.query.get("to") or None
-    changes = await face.services.pages.changes(ref, before, after, timeout_s=_WAIT_SECONDS)
+    changes = await face.services.editing.changes(ref, before, after, timeout_s=_WAIT_SECONDS)
     history = await face.services.items.history(ref)
     near = await face.near()
     by = near.by_id(
@@ -76,7 +76,7 @@ async def _drop(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if field(await face.form(request), "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    dropped = await face.services.pages.drop_old(request.match_info["item"])
+    dropped = await face.services.editing.drop_old(request.match_info["item"])
     return go_to(f"/items/{dropped.item}")
 
 
@@ -87,7 +87,7 @@ async def _merge(request: web.Request) -> web.StreamResponse:
     if len(detail.heads) > 1:
         # Versions that cannot be merged are still listed, and the button says why.
         with contextlib.suppress(DomainError):
-            tried = await face.services.pages.conflicts(ref, timeout_s=_WAIT_SECONDS)
+            tried = await face.services.editing.conflicts(ref, timeout_s=_WAIT_SECONDS)
             if tried.conflicts:
                 return await _ask(request, detail, tried)
     history, near = await asyncio.gather(face.services.items.history(ref), face.near())
@@ -109,7 +109,7 @@ async def _join(request: web.Request) -> web.StreamResponse:
     if other := field(fields, "cutting") or field(fields, "suggestion"):
         others = (other,)
     elif others and "write" not in fields:
-        first = await face.services.pages.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
+        first = await face.services.editing.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
         if first.published is not None:
             return go_to(f"/items/{first.item}")
         found = choices(first.text or "")
@@ -117,7 +117,7 @@ async def _join(request: web.Request) -> web.StreamResponse:
         if found is None or len(picked) != first.conflicts:
             raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
         text = chosen(found, [str(pick) for pick in picked])
-    merged = await face.services.pages.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
+    merged = await face.services.editing.merge(ref, MergeRequest(others, text=text), timeout_s=_WAIT_SECONDS)
     if merged.published is not None:
         return face.saved(request, f"/items/{merged.item}", merged.published.warnings)
     detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
@@ -142,7 +142,7 @@ async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.St
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         wanted = MergeRequest(others, text=await sheet.attach(item))
-        merged = await face.services.pages.merge(ref, wanted, timeout_s=_WAIT_SECONDS)
+        merged = await face.services.editing.merge(ref, wanted, timeout_s=_WAIT_SECONDS)
         if merged.published is None:
             raise DomainError(ErrorCode.CONFLICT, "The text still has marks. Take them out.")
         return f"/items/{merged.item}", merged.published.warnings
@@ -178,5 +178,5 @@ async def _cut(request: web.Request) -> web.StreamResponse:
         title=" ".join(field(fields, "title").split()) or None,
         audience=field(fields, "to") or None,
     )
-    published = await face.services.pages.cut(ref, wanted)
+    published = await face.services.editing.cut(ref, wanted)
     return go_to(f"/items/{published.item}")

@@ -15,8 +15,8 @@ from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import Sheet, submitted
 from pknd.faces.web.face import FACE, Face
-from pknd.formats.capture.markdown import capture_markdown
-from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.lines import FENCES
+from pknd.formats.capture.fields.lines import FENCES
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and a
 # text of 4 MiB has long since shown them.

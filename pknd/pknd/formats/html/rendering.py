@@ -33,8 +33,8 @@ from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
 from pknd.base.worker import Pipes
-from pknd.formats.capture.links import with_plain_destinations
-from pknd.formats.capture.marks import plain_inline
+from pknd.formats.capture.syntax.links import with_plain_destinations
+from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.callouts import callouts_plugin
 from pknd.formats.html.containers import container

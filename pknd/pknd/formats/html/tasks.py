@@ -12,8 +12,8 @@ from hashlib import blake2b
 from markupsafe import Markup
 
 from pkn_protocol.values import value_class
-from pknd.formats.capture.comments import comment_spans, without_comments
-from pknd.formats.capture.marks import plain_inline
+from pknd.formats.capture.syntax.comments import comment_spans, without_comments
+from pknd.formats.capture.syntax.marks import plain_inline
 
 _MARKDOWN = "text/markdown"
 _LINE = re.compile(r"([^\r\n]*)(?:\r\n?|\n|$)")

@@ -6,7 +6,7 @@ import calendar
 import re
 import time
 
-from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.fields.dates import moment_of
 
 _DAY_MS = 86_400_000
 _LATEST_MS = 7_258_118_400_000

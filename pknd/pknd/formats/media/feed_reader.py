@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pknd.formats.capture.changes import reader_of
-from pknd.formats.capture.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
 from pknd.formats.media.reader import MediaReader
 

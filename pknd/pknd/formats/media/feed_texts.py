@@ -9,7 +9,13 @@ from urllib.parse import quote, urljoin
 
 import nh3
 
-from pknd.formats.capture.html_markdown import CONTROLS, Element, literal, markdown_of_element, parsed_html
+from pknd.formats.capture.syntax.html_markdown import (
+    CONTROLS,
+    Element,
+    literal,
+    markdown_of_element,
+    parsed_html,
+)
 
 _MEDIA = {
     "img": "Picture",

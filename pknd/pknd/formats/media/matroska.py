@@ -6,7 +6,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 
-from pknd.formats.capture.changes import BadFormat, Read
+from pknd.formats.capture.traces.changes import BadFormat, Read
 from pknd.formats.media.facts import Facts
 
 _SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO = 0x18538067, 0x1549A966, 0x1654AE6B, 0xAE, 0xE0

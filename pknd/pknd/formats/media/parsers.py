@@ -12,8 +12,8 @@ from PIL import AvifImagePlugin, Image, ImageOps
 from tinytag import TinyTag, TinyTagException
 
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, DOCUMENTS, PDF
-from pknd.formats.capture.boxes import Box, boxes, is_boxes
-from pknd.formats.capture.changes import BadFormat, Read
+from pknd.formats.capture.traces.boxes import Box, boxes, is_boxes
+from pknd.formats.capture.traces.changes import BadFormat, Read
 from pknd.formats.media.documents.extraction import document_facts, reader_of
 from pknd.formats.media.documents.pdf import page_count
 from pknd.formats.media.facts import Facts, packed

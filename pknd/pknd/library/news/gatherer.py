@@ -23,7 +23,6 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
-from pknd.library.items.summaries import Holders, fields_of, summary_of
 from pknd.library.news.addressed import (
     accepted_versions,
     is_accepted_change,
@@ -32,6 +31,7 @@ from pknd.library.news.addressed import (
     other_wordings,
 )
 from pknd.library.news.questions import Question, Questions
+from pknd.library.reading.summaries import Holders, fields_of, summary_of
 from pknd.library.search.texts import Texts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile

@@ -6,7 +6,7 @@ import sqlite3
 
 from pkn_protocol.control.news import Joined, Truster
 from pkn_protocol.records.ids import AuthorId, did_key
-from pknd.social.trust.circles import TRUSTED
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.invitations import joined_after
 

@@ -11,7 +11,8 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
-from pknd.library.items.remarks import comments_of, named, shares_of
+from pknd.library.remarks.views import comments_of, shares_of
+from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, get
 

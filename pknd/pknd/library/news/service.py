@@ -27,15 +27,15 @@ from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, 
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
-from pknd.formats.capture.marks import plain_markdown
-from pknd.library.authoring.joined import join
-from pknd.library.items.summaries import Holders, summary_of
+from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
 from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.members import member_changes
 from pknd.library.news.new_trusters import new_friends, new_trusters
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
+from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.versions.joined import join
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile

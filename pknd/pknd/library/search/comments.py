@@ -24,8 +24,8 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.formats.capture.marks import plain_markdown
-from pknd.library.items.remarks import comments_of
+from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.library.remarks.views import comments_of
 from pknd.library.search.local import LocalHit, phrase_verdict, rank_of
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.texts import TextOf

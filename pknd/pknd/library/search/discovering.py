@@ -18,15 +18,15 @@ from pkn_protocol.search.query import BadQuery
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pknd.base.errors import DomainError
-from pknd.library.authoring.references import find_item
-from pknd.library.items.summaries import Holders, summary_of
+from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.references import find_item
 from pknd.library.search.compounds import with_parted
 from pknd.library.search.local import LocalHit, local_query, statistics_of
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts
 from pknd.library.search.understanding import Understood, understand
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

@@ -10,8 +10,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
-from pknd.formats.capture.excerpts import MARKDOWN, shown_excerpt
-from pknd.formats.capture.marks import plain_markdown
+from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
+from pknd.formats.capture.syntax.marks import plain_markdown
 
 _AFTER_CHARS = 480
 """Characters behind a passage that are read as well: without marks there is room for more words."""

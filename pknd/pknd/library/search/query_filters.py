@@ -19,10 +19,10 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.filters import TypedFilters
 from pknd.base.errors import DomainError
-from pknd.formats.capture.tags import clean_tags
-from pknd.social.people.references import find_person
+from pknd.formats.capture.fields.tags import clean_tags
 from pknd.social.trust.audiences import find_audience
-from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.retract import retraction_against, retraction_of

@@ -26,8 +26,8 @@ from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
-from pknd.library.items.summaries import Holders, fields_of, summary_of
-from pknd.library.items.whereabouts import folder_of, parent_note
+from pknd.library.reading.summaries import Holders, fields_of, summary_of
+from pknd.library.reading.whereabouts import folder_of, parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
 from pknd.library.search.compounds import with_parts
 from pknd.library.search.item_passages import passage_of

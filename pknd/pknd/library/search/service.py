@@ -24,7 +24,7 @@ from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import QueryUpdate
-from pknd.library.items.summaries import Holders
+from pknd.library.reading.summaries import Holders
 from pknd.library.search.comments import with_commented
 from pknd.library.search.compounds import with_parted
 from pknd.library.search.full_texts import scored_by_texts

@@ -22,7 +22,7 @@ from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
-from pknd.formats.capture.html import seen_text
+from pknd.formats.capture.syntax.html import seen_text
 from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import term_vectors, vocabulary

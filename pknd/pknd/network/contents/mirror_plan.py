@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.records.copies import HOLDERS, rank_among, turns_to_wait
 from pkn_protocol.records.ids import DeviceId
-from pknd.social.trust.holders import kept_files
+from pknd.social.circles.holders import kept_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
 

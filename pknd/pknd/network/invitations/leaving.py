@@ -13,8 +13,8 @@ from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
+from pknd.social.circles.seats import change_seat, is_leaving, is_returning
 from pknd.social.people.service import People
-from pknd.social.trust.seats import change_seat, is_leaving, is_returning
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.invitations import saved_invitations

@@ -27,10 +27,10 @@ from pknd.network.channel.link import Link
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
+from pknd.social.circles.continuations import follow_link
+from pknd.social.circles.rosters import keys_for
+from pknd.social.circles.seats import admit_guest, link_of, managed_circle
 from pknd.social.people.service import People
-from pknd.social.trust.continuations import follow_link
-from pknd.social.trust.named_circles import keys_for
-from pknd.social.trust.seats import admit_guest, link_of, managed_circle
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.social.circle_members import noted_circles

@@ -29,11 +29,11 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.links import admin_addresses
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
+from pknd.social.circles.seats import end_link, is_suspended, link_basis, link_of
+from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label, find_own_circle
-from pknd.social.trust.seats import end_link, is_suspended, link_basis, link_of
-from pknd.social.trust.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,

@@ -9,7 +9,7 @@ from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.model import Record
 from pknd.network.reach.meetings import Meetings
-from pknd.social.trust.holders import present_copies
+from pknd.social.circles.holders import present_copies
 from pknd.storage.store.contents.circle_contents import stated_copies
 
 _MOST_DIALLED = 4

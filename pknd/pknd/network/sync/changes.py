@@ -24,10 +24,10 @@ from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.social.circles.team_pulls import Pulled, answer_pull, take_pulled
+from pknd.social.circles.team_rosters import knows_only_rosters
+from pknd.social.circles.team_upkeep import keep_up, upkeep_due
 from pknd.social.people.service import People
-from pknd.social.trust.team_pulls import Pulled, answer_pull, take_pulled
-from pknd.social.trust.team_rosters import knows_only_rosters
-from pknd.social.trust.team_upkeep import keep_up, upkeep_due
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.teams import team_of
 

@@ -18,10 +18,10 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.peer_link import PeerLink
+from pknd.social.circles.rosters import farewells_for, keys_for, take_rosters
+from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.people.service import People
-from pknd.social.trust.circles import TRUSTED, granted_devices, known_epoch
-from pknd.social.trust.named_circles import farewells_for, keys_for, take_rosters
-from pknd.social.trust.team_rosters import knows_only_rosters
+from pknd.social.trust.own_circles import TRUSTED, granted_devices, known_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.caps import CapCheck
 from pknd.storage.store.records.ingest import Status, ingest

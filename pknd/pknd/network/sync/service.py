@@ -45,9 +45,9 @@ from pknd.network.sync.store_reads import (
     read_records,
     read_rows,
 )
+from pknd.social.circles.departures import apply_departures, departures_due
 from pknd.social.people.service import People
-from pknd.social.trust.circles import PRIVATE
-from pknd.social.trust.departures import apply_departures, departures_due
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors

@@ -20,7 +20,7 @@ from pkn_protocol.trust.quotas import (
 )
 from pknd.base import log
 from pknd.network.sync.strangers import MOST_STRANGERS, StrangersMet
-from pknd.social.trust.circle_quota import circle_quota
+from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.records.circle_quota import CircleQuota
 from pknd.storage.store.records.retention import lift_floors

@@ -18,12 +18,12 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.facts import Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.social.circles.renewal import renew_circles
+from pknd.social.circles.team_upkeep import intruders, note_loss
 from pknd.social.people.devices import Devices, find_device
 from pknd.social.people.removal_plan import Cutoff, RemovalPlan, cutoff_of, plan_removal
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
-from pknd.social.trust.renewal import renew_circles
-from pknd.social.trust.team_upkeep import intruders, note_loss
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import author_key
 from pknd.storage.store.records.ingest import Status, ingest

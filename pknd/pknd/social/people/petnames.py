@@ -9,7 +9,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES
 from pknd.base.errors import DomainError
-from pknd.social.people.references import begins_a_key, looks_like_a_key
+from pknd.social.trust.references import begins_a_key, looks_like_a_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.people import holder_of_petname, opinions, set_opinion
 

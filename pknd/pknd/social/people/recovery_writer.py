@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.recovery import KIND, MOST_PARTS, SelfState, recovery_records
 from pknd.base.wakeup import Wakeup
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest, scope_of
 from pknd.storage.store.settings import get_setting, put_setting

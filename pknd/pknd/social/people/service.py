@@ -17,20 +17,19 @@ from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.base.listeners import Listeners
-from pknd.social.people.earlier_items import tell_newest, trust_ended
+from pknd.social.circles.renewal import renew_circles, renewals_due
+from pknd.social.circles.rosters import admit_devices, forked_circles, merge_circles, remove_from_circles
+from pknd.social.people.earlier_items import readable, tell_newest, trust_ended
 from pknd.social.people.petnames import checked_petname, free_names, take_free_names
-from pknd.social.people.readable_items import readable
 from pknd.social.people.record_writer import RecordWriter
-from pknd.social.people.references import begins_a_key, find_person
-from pknd.social.trust.circles import (
+from pknd.social.trust.own_circles import (
     TRUSTED,
     current_epoch,
     known_epoch,
     members_changed,
     write_grants,
 )
-from pknd.social.trust.named_circles import admit_devices, forked_circles, merge_circles, remove_from_circles
-from pknd.social.trust.renewal import renew_circles, renewals_due
+from pknd.social.trust.references import begins_a_key, find_person
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint

@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
-from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.member_names import ME, RESERVED
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)

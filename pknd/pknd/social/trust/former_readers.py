@@ -11,7 +11,7 @@ from pkn_protocol.records.circles import only_member, seal_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in, named_circles
-from pknd.social.trust.circles import PRIVATE, TRUSTED, granted_devices
+from pknd.social.trust.own_circles import PRIVATE, TRUSTED, granted_devices
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS

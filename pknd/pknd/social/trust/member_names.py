@@ -9,7 +9,7 @@ from unicodedata import normalize
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.values import value_class
-from pknd.social.trust.circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 ME = ("me", "self", "you")
 RESERVED = frozenset({TRUSTED, PUBLIC, PRIVATE, *ME, "sealed", "everybody"})

@@ -15,8 +15,8 @@ from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pkn_protocol.trust.quotas import Quota, author_quotas
-from pknd.social.trust.circles import TRUSTED
 from pknd.social.trust.member_names import MemberNames, member_names
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.acquaintances import acquaintances

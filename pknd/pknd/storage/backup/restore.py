@@ -16,7 +16,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base.errors import DomainError
-from pknd.formats.capture.regular_files import open_regular
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.backup.completeness import incomplete_name
 from pknd.storage.backup.create import Progress
 from pknd.storage.backup.envelope import (

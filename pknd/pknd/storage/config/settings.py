@@ -24,7 +24,7 @@ from pkn_protocol.search.rank import Weights
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
-from pknd.formats.capture.language import LANGUAGE_HINT, language_tag
+from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
 from pknd.storage.config.rank import RANK_SETTINGS, weights_of
 from pknd.storage.config.rule import SettingRule, number_within
 

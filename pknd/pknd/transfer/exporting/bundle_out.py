@@ -22,11 +22,11 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.regular_files import open_regular
-from pknd.library.items.content_reader import ContentReader
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.library.contents.reader import ContentReader
 from pknd.social.people.service import People
-from pknd.social.trust.circles import PUBLIC, TRUSTED
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged

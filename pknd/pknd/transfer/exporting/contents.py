@@ -9,9 +9,9 @@ from collections.abc import AsyncGenerator, Iterator, Sequence
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
-from pknd.library.authoring.joined import Joined, heads_beside
-from pknd.library.items.content_reader import ContentReader
-from pknd.library.items.joined import fetch_joined
+from pknd.library.contents.reader import ContentReader
+from pknd.library.versions.joined import Joined, heads_beside
+from pknd.library.versions.joined_text import fetch_joined
 from pknd.network.contents.content import part_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete

@@ -15,7 +15,7 @@ from pkn_protocol.control.exporting import (
     SiteRequest,
 )
 from pkn_protocol.control.work import Progress
-from pknd.library.items.content_reader import ContentReader
+from pknd.library.contents.reader import ContentReader
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_out import BundleExport

@@ -17,11 +17,11 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import did_key, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.formats.html.renderer import Renderer, as_written
-from pknd.library.authoring.saved_files import note_saved
-from pknd.library.items.service import Items
+from pknd.library.contents.saved_files import note_saved
+from pknd.library.items import Items
 from pknd.library.search.service import Queries
 from pknd.social.trust.audiences import audience_label, find_audience, widens
-from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
@@ -188,7 +188,7 @@ class FeedWriter:
                     shown[f"/items/{linked.id}"] = address(medium)
         # Templates and their libraries take memory, and most daemons write no feed.
         from pknd.formats.html.texts import cleaned
-        from pknd.library.items.links import Links
+        from pknd.library.links.resolved import Links
 
         # The title of an item that is not in the feed must not become the words of a link.
         links = Links([one for one in item.linked if f"/items/{one.id}" in shown], item.targets)

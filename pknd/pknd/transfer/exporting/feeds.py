@@ -19,7 +19,7 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files import shown
+from pknd.formats.capture.files.reading import shown
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.feed_writer import FeedWriter
 from pknd.transfer.exporting.file_names import portable_name

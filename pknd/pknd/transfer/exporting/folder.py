@@ -22,7 +22,7 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
-from pknd.formats.capture.export_notes import (
+from pknd.formats.capture.notes.export_notes import (
     NOTE_NAME,
     ExportNote,
     NotedFields,

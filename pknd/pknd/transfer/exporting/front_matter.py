@@ -9,8 +9,8 @@ from collections.abc import Sequence
 
 import yaml
 
-from pknd.formats.capture.export_notes import NotedFields
-from pknd.formats.capture.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
+from pknd.formats.capture.fields.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
+from pknd.formats.capture.notes.export_notes import NotedFields
 
 _PLAIN = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
 """Texts that are the same without quotes in YAML."""

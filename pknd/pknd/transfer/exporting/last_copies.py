@@ -15,10 +15,10 @@ from pkn_protocol.records.circles import CannotOpen, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
 from pkn_protocol.records.model import Record, Sealed
-from pknd.formats.capture.export_notes import NotedFile
-from pknd.formats.capture.regular_files import open_regular
-from pknd.library.authoring.hidden import insertions_of
-from pknd.library.authoring.references import current_version
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.library.contents.hidden_comments import insertions_of
+from pknd.library.references import current_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete

@@ -13,11 +13,11 @@ from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP, names_in
-from pknd.formats.capture.media import text_type
-from pknd.formats.capture.tags import clean_tags
-from pknd.library.authoring.link_targets import widest
-from pknd.library.authoring.names import Names
-from pknd.social.people.references import find_person
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.files.media_types import text_type
+from pknd.library.links.file_names import Names
+from pknd.library.links.targets import widest
+from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held, listed, versions
 from pknd.storage.store.records.places import Place, place_of

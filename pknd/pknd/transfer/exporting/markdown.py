@@ -18,16 +18,16 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
-from pknd.formats.capture.export_notes import NotedFields
-from pknd.formats.capture.front_matter import REMARKS_MARK
-from pknd.library.authoring.bookmarks import is_feed_entry
-from pknd.library.authoring.hidden import insertions_of, own_text
-from pknd.library.authoring.joined import joined_heads
-from pknd.library.authoring.link_tables import targets_in
-from pknd.library.items.content_reader import ContentReader
+from pknd.formats.capture.fields.front_matter import REMARKS_MARK
+from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.library.contents.hidden_comments import insertions_of, own_text
+from pknd.library.contents.reader import ContentReader
+from pknd.library.links.tables import targets_in
+from pknd.library.publishing.bookmarks import is_feed_entry
+from pknd.library.versions.joined import joined_heads
 from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import audience_label, widens
-from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged

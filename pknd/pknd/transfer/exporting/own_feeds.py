@@ -21,7 +21,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.library.authoring.link_targets import named_item
+from pknd.library.links.targets import named_item
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,

@@ -12,8 +12,8 @@ from urllib.parse import quote, unquote
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.formats.capture.links import FoundLink, LinkForm, found_links
-from pknd.library.authoring.link_targets import named_item
+from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
+from pknd.library.links.targets import named_item
 
 _NOTE = ".md"
 

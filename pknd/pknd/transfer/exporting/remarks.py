@@ -6,8 +6,8 @@ import sqlite3
 from collections.abc import Iterator
 
 from pkn_protocol.records.ids import Cid
-from pknd.formats.capture.front_matter import REMARKS_MARK
-from pknd.library.items.remarks import comments_of, ratings_of
+from pknd.formats.capture.fields.front_matter import REMARKS_MARK
+from pknd.library.remarks.views import comments_of, ratings_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.remarks import remarks_on

@@ -19,12 +19,12 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.formats.capture.captured import ItemKind
-from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.http_client.client import HttpClient, Limits
 from pknd.formats.http_client.urls import web_address
-from pknd.library.authoring.publisher import Draft, Publisher
-from pknd.library.authoring.references import find_item
-from pknd.social.trust.circles import PRIVATE
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.references import find_item
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import backlinks
 from pknd.storage.store.sources.feeds import StoredEnclosure, enclosures_of, feed_numbered, feed_of

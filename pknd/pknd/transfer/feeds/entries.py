@@ -12,14 +12,14 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.captured import Captured, ItemKind, first_line
-from pknd.formats.capture.html_markdown import link_target, literal
-from pknd.formats.capture.marks import plain_inline
-from pknd.formats.capture.tags import BadTag, clean_tag
+from pknd.formats.capture.fields.tags import BadTag, clean_tag
+from pknd.formats.capture.syntax.html_markdown import link_target, literal
+from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
-from pknd.library.authoring.publisher import Draft, Made
-from pknd.library.authoring.successors import replaced_by_next
+from pknd.library.publishing.publisher import Draft, Made
+from pknd.library.versions.successors import replaced_by_next
 from pknd.network.contents.content import read_whole
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.sources.feeds import (

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
-from pknd.library.authoring.returned_items import has_content
+from pknd.library.sources.returned_items import has_content
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.feeds import StoredEntry
 

@@ -21,8 +21,8 @@ from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.authoring.publisher import Made, Publisher
-from pknd.social.trust.circles import PRIVATE
+from pknd.library.publishing.publisher import Made, Publisher
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.feeds import (

@@ -27,13 +27,13 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.regular_files import open_regular
-from pknd.formats.capture.tags import clean_tags
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.authoring.retract import Retracting
+from pknd.library.audience_changes.retract import Retracting
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.feeds import (
     StoredFeed,

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
-from pknd.formats.capture.regular_files import open_regular
+from pknd.formats.capture.files.regular_files import open_regular
 
 _READ_BYTES = 1024 * 1024
 _ATTACHED_TEXTS = (".txt", ".html", ".htm")

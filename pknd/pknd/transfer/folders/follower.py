@@ -16,8 +16,8 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.folder import FoundFile
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
 from pknd.storage.store.sources.source_files import source_at

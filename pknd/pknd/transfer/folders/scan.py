@@ -12,7 +12,7 @@ from hashlib import blake2b
 from pathlib import Path
 
 from pkn_system import system
-from pknd.formats.capture.folder import FoundFile, walk
+from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.transfer.folders.resting import Sighting
 

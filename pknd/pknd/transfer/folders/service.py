@@ -26,8 +26,8 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.places import canonical
+from pknd.formats.capture.files.reading import shown
+from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

@@ -13,7 +13,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.base.worker import Worker, WorkerFailed
-from pknd.library.authoring.analysis import Analysed, Wording, analyse_items
+from pknd.library.publishing.analysis import Analysed, Wording, analyse_items
 
 CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
 """Text from which a first, second and third process saves more time than its start and its empty caches

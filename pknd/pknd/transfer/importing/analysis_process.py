@@ -10,7 +10,7 @@ import gc
 import pickle
 
 from pknd.base.worker import Pipes
-from pknd.library.authoring.analysis import analyse_items
+from pknd.library.publishing.analysis import analyse_items
 
 
 def _answer(request: bytes) -> bytes:

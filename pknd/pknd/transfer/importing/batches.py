@@ -18,13 +18,13 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.analysis import Analysed
-from pknd.library.authoring.drafts import wording_of
-from pknd.library.authoring.file_merges import merge_with_edits
-from pknd.library.authoring.planning import Plan, next_version
-from pknd.library.authoring.publisher import Draft, Made, Publisher
-from pknd.social.trust.circles import PUBLIC
+from pknd.formats.capture.files.reading import shown
+from pknd.library.editing.file_merges import merge_with_edits
+from pknd.library.publishing.analysis import Analysed
+from pknd.library.publishing.drafts import wording_of
+from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.sources.planning import Plan, next_version
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.versions import head_times
 from pknd.storage.store.sources.imports import begin_import, note_imported

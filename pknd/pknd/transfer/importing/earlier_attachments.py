@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterable, Iterator
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.files import capture_file
-from pknd.library.authoring.carry_over import stored_text
-from pknd.library.authoring.link_targets import hrefs_of
-from pknd.library.authoring.names import Names
-from pknd.library.authoring.sources import digest_of
-from pknd.social.trust.circles import PRIVATE
+from pknd.formats.capture.files.reading import capture_file
+from pknd.library.links.file_names import Names
+from pknd.library.links.targets import hrefs_of
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.files import digest_of
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source, audience_of_source

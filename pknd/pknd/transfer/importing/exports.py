@@ -11,7 +11,7 @@ from pknd.base.threads import over
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.files import shown
+from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.transfer.importing.known_notes import settle_keys
 from pknd.transfer.importing.unfolded import Export, Unfolded

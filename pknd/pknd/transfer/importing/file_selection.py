@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pkn_protocol.control.work import IgnoredFile, ImportRequest
 from pkn_protocol.values import value_class
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.folder import FoundFile, walk
+from pknd.formats.capture.files.folder import FoundFile, walk
+from pknd.formats.capture.files.reading import shown
 
 
 @value_class

@@ -24,14 +24,14 @@ from pkn_protocol.control.work import (
 )
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.folder import FoundFile
-from pknd.library.authoring.filing import file_items
-from pknd.library.authoring.places import canonical
-from pknd.library.authoring.planning import Plan, as_page, plan_file
-from pknd.library.authoring.publisher import Publisher
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.reading import shown
+from pknd.library.editing.filing import file_items
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.sources.places import canonical
+from pknd.library.sources.planning import Plan, as_page, plan_file
 from pknd.social.trust.audiences import audience_label, find_audience
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.library.authoring.sources import ADDED_TO
+from pknd.library.sources.files import ADDED_TO
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get_row
 from pknd.storage.store.sources.source_files import Source, SourceFile
 

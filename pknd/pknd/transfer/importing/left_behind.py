@@ -8,9 +8,9 @@ from functools import partial
 
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.rosters import name_in
-from pknd.library.authoring.moved_items import body_of, loses_readers, notice_draft
-from pknd.library.authoring.planning import Plan
-from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.library.audience_changes.drafts import body_of, loses_readers, notice_draft
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.sources.planning import Plan
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.sources.source_files import source_at

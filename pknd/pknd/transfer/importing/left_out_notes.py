@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 
-from pknd.formats.capture.clutter import NEVER_TAKEN
-from pknd.formats.capture.folder import FoundFile
-from pknd.formats.capture.links import links_of
-from pknd.formats.capture.regular_files import open_regular
-from pknd.library.authoring.attachments import MARKUP
+from pknd.formats.capture.files.clutter import NEVER_TAKEN
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.publishing.attachments import MARKUP
 
 _MOST_FILES = 20_000
 """Of one folder that is left out; a cache may have millions."""

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.control.work import FileNote, GoneFile
 from pkn_protocol.records.ids import cid_text
-from pknd.formats.capture.files import shown
+from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.sources.source_files import Source, paths_of, places_below, sources_below

@@ -10,13 +10,13 @@ from pathlib import Path
 
 from pkn_protocol.records.model import Item
 from pkn_system import system
-from pknd.formats.capture.changes import reader_of
-from pknd.formats.capture.regular_files import open_regular
-from pknd.formats.capture.traces import has_traces
-from pknd.library.authoring.places import canonical
-from pknd.library.authoring.sources import SHARED_WITH_PLACE, digest_of_content, digest_of_state
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.capture.traces.removal import has_traces
+from pknd.library.sources.files import SHARED_WITH_PLACE, digest_of_content, digest_of_state
+from pknd.library.sources.places import canonical
 from pknd.network.contents.content import read_whole
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged

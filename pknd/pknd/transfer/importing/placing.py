@@ -19,11 +19,11 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, typed_path
 from pkn_protocol.records.rosters import name_in
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.planning import Plan
-from pknd.library.authoring.typed_folders import given_folder
+from pknd.formats.capture.files.reading import shown
+from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import widens
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, versions
 from pknd.storage.store.records.places import place_of

@@ -15,14 +15,14 @@ from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.link_tables import (
+from pknd.formats.capture.files.reading import shown
+from pknd.library.links.tables import (
     Targets,
 )
-from pknd.library.authoring.link_titles import Origin, Titles, names_file
-from pknd.library.authoring.link_warnings import link_warnings
-from pknd.library.authoring.planning import Plan, lacks_links, plan_file, with_links
-from pknd.library.authoring.publisher import Draft, Publisher
+from pknd.library.links.titles import Origin, Titles, names_file
+from pknd.library.links.warnings import link_warnings
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.sources.planning import Plan, lacks_links, plan_file, with_links
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import source_at

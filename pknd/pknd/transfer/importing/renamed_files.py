@@ -9,13 +9,13 @@ from pathlib import Path
 
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.files import capture_file
-from pknd.library.authoring.carry_over import stored_text
-from pknd.library.authoring.fingerprints import phrases
-from pknd.library.authoring.link_targets import names_of
-from pknd.library.authoring.sources import file_now, source_of
+from pknd.formats.capture.files.reading import capture_file
+from pknd.library.contents.fingerprints import phrases
+from pknd.library.links.targets import names_of
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.files import file_now, source_of
 from pknd.social.trust.audiences import AUDIENCES, widens
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source, audience_of_source

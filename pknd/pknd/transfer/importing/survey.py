@@ -18,22 +18,22 @@ from pkn_protocol.records.ids import Cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.unread import is_kept_private
-from pknd.formats.capture.files import shown
-from pknd.formats.capture.folder import FoundFile
-from pknd.formats.capture.media import PLAIN_BYTES
-from pknd.library.authoring.attachments import MARKUP
-from pknd.library.authoring.drafts import notes_on
-from pknd.library.authoring.fingerprints import Fingerprints
-from pknd.library.authoring.link_targets import hrefs_of, named_item, names_of, vault_of, widest
-from pknd.library.authoring.names import Names
-from pknd.library.authoring.payloads import keeps_place
-from pknd.library.authoring.planning import Readers
-from pknd.library.authoring.returned_items import ReturnedItems
-from pknd.library.authoring.saved_files import SavedFiles
-from pknd.library.authoring.sources import digest_of, file_now, source_of
-from pknd.library.authoring.stated_circles import with_circle
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.media_types import PLAIN_BYTES
+from pknd.formats.capture.files.reading import shown
+from pknd.library.contents.fingerprints import Fingerprints
+from pknd.library.contents.payloads import keeps_place
+from pknd.library.contents.saved_files import SavedFiles
+from pknd.library.links.file_names import Names
+from pknd.library.links.targets import hrefs_of, named_item, names_of, vault_of, widest
+from pknd.library.publishing.attachments import MARKUP
+from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.sources.files import digest_of, file_now, source_of
+from pknd.library.sources.planning import Readers
+from pknd.library.sources.returned_items import ReturnedItems
 from pknd.social.trust.audiences import audience_of
-from pknd.social.trust.circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.imports import roots_of

@@ -26,14 +26,14 @@ from pkn_protocol.control.work import (
     Progress,
 )
 from pkn_protocol.values import value_class
-from pknd.formats.capture.audience import readers_of
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.formats import Format
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unread import kept_private, with_archive_private
-from pknd.formats.capture.files import capture_file, shown
-from pknd.formats.capture.stated_fields import narrowed
-from pknd.library.authoring.places import EXPORTS
+from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.notes.stated_fields import narrowed
+from pknd.library.sources.places import EXPORTS
 from pknd.transfer.importing.vault_folders import nested_tag, with_tag
 
 _NOTE = "text/markdown"

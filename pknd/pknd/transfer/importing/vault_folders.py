@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.audience import readers_of
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.tags import BadTag, clean_tag
+from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.fields.tags import BadTag, clean_tag
 
 _MARK = ".obsidian"
 _NOTE = "text/markdown"

@@ -9,11 +9,11 @@ from pathlib import Path
 
 from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem
 from pkn_protocol.records.ids import Cid, cid_text
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.moved_items import loses_readers
-from pknd.library.authoring.places import canonical
+from pknd.formats.capture.files.reading import shown
+from pknd.library.audience_changes.drafts import loses_readers
+from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, widens
-from pknd.social.trust.circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.moves import has_head

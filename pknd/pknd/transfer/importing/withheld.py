@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import FileNote
-from pknd.formats.capture.files import shown
-from pknd.library.authoring.planning import AS_BEFORE, SAVED, Plan
+from pknd.formats.capture.files.reading import shown
+from pknd.library.sources.planning import AS_BEFORE, SAVED, Plan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.survey import Survey

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.search.bookmarks import canonical_address
-from pknd.formats.capture.addresses import private_reason
+from pknd.formats.capture.secrets.addresses import private_reason
 
 
 @pytest.mark.parametrize(

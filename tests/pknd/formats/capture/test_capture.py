@@ -13,12 +13,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.formats.capture.captured import CaptureError, ItemKind
-from pknd.formats.capture.excerpts import excerpt_of
-from pknd.formats.capture.files import capture_file
-from pknd.formats.capture.folder import walk
-from pknd.formats.capture.markdown import capture_markdown
-from pknd.formats.capture.media import media_type
-from pknd.formats.capture.shortcuts import address_in
+from pknd.formats.capture.files.folder import walk
+from pknd.formats.capture.files.media_types import media_type
+from pknd.formats.capture.files.reading import address_in, capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.syntax.excerpts import excerpt_of
 
 
 def test_front_matter_becomes_fields_and_leaves_the_body() -> None:

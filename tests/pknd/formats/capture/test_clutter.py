@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.formats.capture.clutter import clutter_file, clutter_folder
+from pknd.formats.capture.files.clutter import clutter_file, clutter_folder
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.hidden import inserted
-from pknd.formats.capture.comments import HTML, MARKDOWN, without_comments
-from pknd.formats.capture.markdown import capture_markdown
-from pknd.library.authoring.hidden import split
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, without_comments
+from pknd.library.contents.hidden_comments import split
 
 
 @pytest.mark.parametrize(

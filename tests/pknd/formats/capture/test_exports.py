@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.html_markdown import markdown_of_html, markdown_of_xhtml
+from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
 
 

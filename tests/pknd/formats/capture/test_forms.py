@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 
 from pknd.formats.capture.captured import ItemKind
-from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.files.reading import capture_file
 
 
 class Form(NamedTuple):

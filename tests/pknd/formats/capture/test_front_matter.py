@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from pkn_protocol.control.items import PublishRequest
 from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.formats.capture.files import capture_file
-from pknd.formats.capture.front_matter import FRONT_MATTER_CHARS
-from pknd.formats.capture.markdown import capture_markdown
-from pknd.library.authoring.publish import capture_given
+from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.sources.publish import capture_given
 
 BODY = "# Diary\n\nOnly for me.\n"
 READ = {

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.files import capture_file
-from pknd.formats.capture.front_matter import FRONT_MATTER_CHARS
+from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
+from pknd.formats.capture.files.reading import capture_file
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from pknd.formats.capture.html import title_and_text, visible_text
+from pknd.formats.capture.syntax.html import title_and_text, visible_text
 
 
 @pytest.mark.parametrize(

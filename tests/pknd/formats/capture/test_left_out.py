@@ -11,9 +11,9 @@ from random import Random
 import pytest
 from nacl.signing import SigningKey
 
-from pknd.formats.capture.folder import walk
-from pknd.formats.capture.secret_contents import HEAD_BYTES, WHOLE_BYTES, secret_content
-from pknd.formats.capture.secret_files import secret_file
+from pknd.formats.capture.files.folder import walk
+from pknd.formats.capture.secrets.contents import HEAD_BYTES, WHOLE_BYTES, secret_content
+from pknd.formats.capture.secrets.files import secret_file
 
 _BODY = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ\n" * 4
 _PEM = f"-----BEGIN OPENSSH PRIVATE KEY-----\n{_BODY}-----END OPENSSH PRIVATE KEY-----\n"

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.formats.capture.links import links_of
+from pknd.formats.capture.syntax.links import links_of
 
 FORMS = {
     "[x](a.md) and ![y](b.png)": ["a.md", "b.png"],

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.formats.capture.excerpts import markdown_excerpt, shown_excerpt
-from pknd.formats.capture.headings import heading_of
-from pknd.formats.capture.marks import plain_inline, plain_markdown
+from pknd.formats.capture.syntax.excerpts import markdown_excerpt, shown_excerpt
+from pknd.formats.capture.syntax.headings import heading_of
+from pknd.formats.capture.syntax.marks import plain_inline, plain_markdown
 
 
 @pytest.mark.parametrize(

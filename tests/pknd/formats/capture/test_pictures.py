@@ -13,8 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from PIL import Image, ImageOps, TiffImagePlugin
 
-from pknd.formats.capture.changes import joined, reader_of
-from pknd.formats.capture.traces import cleaned, tells_place, without_traces
+from pknd.formats.capture.traces.changes import joined, reader_of
+from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
 from tests.support.photos import MAKER, NORTH_OF, PLACE, SIDEWAYS, photo
 
 LOCATION = "+52.5200+013.4050/"

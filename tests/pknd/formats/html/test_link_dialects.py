@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.formats.capture.links import links_of
+from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.html.rendering import markdown_html
 
 

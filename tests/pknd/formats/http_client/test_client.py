@@ -12,7 +12,7 @@ import pytest
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.places import Place, place_of_host, place_of_ip
-from pknd.formats.capture.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_page
 from pknd.formats.http_client.client import HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.site import Loopback, Site, redirect, serving, told

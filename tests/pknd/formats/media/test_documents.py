@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
-from pknd.formats.capture.changes import reader_of
-from pknd.formats.capture.media import media_type
+from pknd.formats.capture.files.media_types import media_type
+from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.facts import Facts, Problem
 from pknd.formats.media.reader import MediaReader
 from tests.support.documents import (

@@ -18,9 +18,9 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.library.items.summaries import Holders
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
+from pknd.library.reading.summaries import Holders
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.meaning.service import Meaning
 from pknd.social.people.founding_records import founding_records

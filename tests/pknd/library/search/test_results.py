@@ -10,7 +10,7 @@ from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.library.items.summaries import Holders
+from pknd.library.reading.summaries import Holders
 from pknd.library.search.results import Findings, Presenter
 from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.search.documents import text_stems
-from pknd.formats.capture.html import seen_text
+from pknd.formats.capture.syntax.html import seen_text
 from pknd.library.search.unread_documents import Unread, apply, changes_of, unread
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles

@@ -17,7 +17,7 @@ from pkn_protocol.control.work import IMPORT, ImportRequest, VerifyRequest, Veri
 from pkn_protocol.records.ids import Cid, did_key, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
-from pknd.library.items.verifier import Verifier
+from pknd.library.contents.verifier import Verifier
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get

@@ -17,7 +17,7 @@ from pknd.library.news.new_trusters import new_trusters
 from pknd.network.sync.grants import GrantKeeper
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.service import People
-from pknd.social.trust.circles import TRUSTED, current_epoch
+from pknd.social.trust.own_circles import TRUSTED, current_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs_of

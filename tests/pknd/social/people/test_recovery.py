@@ -18,7 +18,7 @@ from pkn_protocol.records.recovery import KnownPerson, SelfState, recovery_recor
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import NEWER_MAY_COME_MS, Recovery
 from pknd.social.people.service import People
-from pknd.social.trust.circles import TRUSTED, granted_devices
+from pknd.social.trust.own_circles import TRUSTED, granted_devices
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys, read_author_seed, recover_keys
 from pknd.storage.store.records.ingest import ingest

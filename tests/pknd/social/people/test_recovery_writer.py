@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import SelfState, open_recovery
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery_writer import RecoveryWriter
-from pknd.social.trust.circles import TRUSTED, current_epoch
+from pknd.social.trust.own_circles import TRUSTED, current_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.ingest import Status, ingest

@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.social.people.founding_records import founding_records
-from pknd.social.trust.circles import TRUSTED, current_epoch, members_changed, write_grants
+from pknd.social.trust.own_circles import TRUSTED, current_epoch, members_changed, write_grants
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.ingest import ingest

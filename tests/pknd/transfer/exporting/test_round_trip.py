@@ -21,7 +21,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.daemon import Daemon
-from pknd.formats.capture.links import found_links
+from pknd.formats.capture.syntax.links import found_links
 from pknd.network.contents.content import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Filter, listed, versions

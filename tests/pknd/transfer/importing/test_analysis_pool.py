@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from pknd.library.authoring.analysis import Analysed, Wording, analyse_items
+from pknd.library.publishing.analysis import Analysed, Wording, analyse_items
 from pknd.transfer.importing import analysis_pool
 from pknd.transfer.importing.analysis_pool import CHARS_FOR_PROCESS, AnalysisPool
 from tests.support.harness import Node, running, wait_for

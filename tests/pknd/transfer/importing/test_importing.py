@@ -13,7 +13,7 @@ import pkn_client
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
-from pknd.social.trust.circles import TRUSTED
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.records.lookup import Filter, Held, listed
 from pknd.transfer.importing.batches import BATCH
 from tests.support.inside import Inside

@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.files import capture_file
+from pknd.formats.capture.files.reading import capture_file
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 
@@ -196,7 +196,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
     async with ann.running() as daemon:
         with monkeypatch.context() as patched:
             patched.setattr("pknd.transfer.importing.unfolded.capture_file", as_before)
-            patched.setattr("pknd.library.authoring.publish.capture_file", as_before)
+            patched.setattr("pknd.library.sources.publish.capture_file", as_before)
             patched.setattr("pknd.transfer.importing.survey.hrefs_of", lambda captured: captured.links)
             await daemon.library.items.publish(PublishRequest(path=str(notes / "named.md"), title="My leeks"))
             await daemon.library.items.publish(PublishRequest(path=str(notes / "tagged.md"), tags=("soup",)))

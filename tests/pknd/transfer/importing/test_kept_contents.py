@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.files import capture_file
-from pknd.formats.capture.markdown import capture_markdown
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.transfer.importing.kept_contents import KeptContents
 
 FILES = {

@@ -16,10 +16,10 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.library.authoring.analysis import Analysed
-from pknd.library.authoring.names import Names
-from pknd.library.authoring.planning import Readers
-from pknd.library.authoring.publisher import Draft, Made, Publisher
+from pknd.library.links.file_names import Names
+from pknd.library.publishing.analysis import Analysed
+from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.sources.planning import Readers
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import SourceFile
 from pknd.transfer.importing.relinking import parts

@@ -10,11 +10,11 @@ from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.netscape import MOST_BYTES, read_text
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.zips import open_zip, read_entry, visible_files
+from pknd.formats.capture.fields.dates import moment_of
 
 _COLUMNS = {
     "Pocket": {"title", "url", "time_added", "status"},

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
-from pknd.formats.capture.addresses import private_reason
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
+from pknd.formats.capture.secrets.addresses import private_reason
 
 _WEB = ("http://", "https://")
 _LATEST_SECOND = 100_000_000_000

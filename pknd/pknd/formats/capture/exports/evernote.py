@@ -22,9 +22,9 @@ from typing import IO
 from xml.parsers import expat
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
-from pknd.formats.capture.html_markdown import Element, markdown_of_xhtml
+from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml
 
 _READ_BYTES = 256 * 1024
 _CONTENT_CHARS = 64 * 1024 * 1024

@@ -16,8 +16,13 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmark_tables import table_layout, unfold_table
 from pknd.formats.capture.exports.evernote import unfold_evernote
 from pknd.formats.capture.exports.joplin import unfold_joplin
-from pknd.formats.capture.exports.keep import keep_folder, unfold_keep
-from pknd.formats.capture.exports.keep_tgz import GZIP_MARK, keep_folder_in_tgz, unfold_keep_tgz
+from pknd.formats.capture.exports.keep import (
+    GZIP_MARK,
+    keep_folder,
+    keep_folder_in_tgz,
+    unfold_keep,
+    unfold_keep_tgz,
+)
 from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
 from pknd.formats.capture.exports.notion import is_notion, unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
@@ -34,7 +39,7 @@ from pknd.formats.capture.exports.zips import (
     open_zip,
     visible_files,
 )
-from pknd.formats.capture.regular_files import open_regular
+from pknd.formats.capture.files.regular_files import open_regular
 
 _TEXT_BYTES = 16 * 1024 * 1024
 _XML = (

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Note, Unfolding, href
-from pknd.formats.capture.html_markdown import markdown_of_html
+from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.syntax.html_markdown import markdown_of_html
 
 _NOTE, _NOTEBOOK, _RESOURCE, _TAG, _TAG_OF_NOTE = "1", "2", "4", "5", "6"
 _ID = re.compile(r"[0-9a-f]{32}")

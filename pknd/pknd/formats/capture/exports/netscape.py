@@ -8,9 +8,9 @@ from html import unescape
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.encodings import decode_page
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.syntax.encodings import decode_page
 
 MOST_BYTES = 256 * 1024 * 1024
 """Some 500,000 bookmarks with their icons."""

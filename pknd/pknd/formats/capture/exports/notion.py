@@ -16,7 +16,7 @@ from zipfile import ZipInfo
 
 from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
 from pknd.formats.capture.exports.zips import copy_entry, is_visible, open_zip, read_entry, visible_files
-from pknd.formats.capture.html_markdown import (
+from pknd.formats.capture.syntax.html_markdown import (
     Element,
     markdown_of_element,
     markdown_of_html,

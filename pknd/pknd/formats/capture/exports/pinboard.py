@@ -7,10 +7,10 @@ from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.netscape import read_text
 from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.fields.dates import moment_of
 
 
 def unfold_pinboard(path: Path, out: Unfolding) -> Generator[int, None, None]:

@@ -7,10 +7,10 @@ import zipfile
 from collections.abc import Generator
 from pathlib import Path
 
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.zips import head_of, open_zip, visible_files
+from pknd.formats.capture.fields.dates import moment_of
 
 _LINK = re.compile(r"simplenote://note/([\w-]+)")
 

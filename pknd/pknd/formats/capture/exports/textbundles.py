@@ -8,10 +8,10 @@ from collections import defaultdict
 from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
-from pknd.formats.capture.dates import moment_of
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
+from pknd.formats.capture.fields.dates import moment_of
 
 _BUNDLE = ".textbundle/"
 _ASSETS = "assets/"

@@ -19,9 +19,9 @@ from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.formats.capture.audience import readers_of
 from pknd.formats.capture.captured import CaptureError, first_line
-from pknd.formats.capture.front_matter import read_front_matter
+from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.fields.front_matter import read_front_matter
 
 MOST_ENTRIES = 1_000_000
 """Of one export; a folder may have as many files."""

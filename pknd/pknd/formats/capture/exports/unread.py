@@ -6,11 +6,11 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.audience import PRIVATE
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.exports.formats import format_of_text, head_text, read_head, recognise
 from pknd.formats.capture.exports.keep import KEEP_NOTE
 from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_document
+from pknd.formats.capture.fields.audience import PRIVATE
 
 _ARCHIVE = re.compile(
     rb"""PK(?:\x03\x04|\x07\x08) | 7z\xbc\xaf | Rar!\x1a | MSCF\0 | xar!\0 | !<arch>\n | StuffIt\ \( | MSWIM\0

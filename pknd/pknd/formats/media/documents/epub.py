@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pknd.formats.capture.encodings import decode_page
-from pknd.formats.capture.html import body_text
+from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, resolved
 from pknd.formats.media.facts import Problem

@@ -10,9 +10,9 @@ from email.policy import default
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import document_format
-from pknd.formats.capture.dates import moment_of
-from pknd.formats.capture.encodings import decode_page
-from pknd.formats.capture.html import body_text
+from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction, whole
 from pknd.formats.media.facts import Problem
 

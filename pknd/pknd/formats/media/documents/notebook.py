@@ -6,8 +6,8 @@ import json
 import re
 from typing import BinaryIO
 
-from pknd.formats.capture.dates import moment_of
-from pknd.formats.capture.headings import heading_of
+from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.media.documents.extraction import Extraction, whole
 
 _NO_WORDS = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")

@@ -10,7 +10,7 @@ from zipfile import ZipFile
 
 from lxml import etree
 
-from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.facts import Problem
 

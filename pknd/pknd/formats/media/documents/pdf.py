@@ -8,7 +8,7 @@ from typing import BinaryIO
 
 from pypdfium2 import PdfDocument, PdfiumError, raw  # type: ignore[import-untyped]
 
-from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.facts import Problem
 

@@ -8,7 +8,7 @@ from typing import BinaryIO
 
 from striprtf.striprtf import rtf_to_text
 
-from pknd.formats.capture.dates import moment_of
+from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.extraction import Extraction, whole
 
 _TITLE = re.compile(r"\{\\title\b ?((?:\\.|[^\\{}]){1,4000})\}")

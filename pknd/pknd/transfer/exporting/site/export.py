@@ -17,19 +17,19 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
-from pknd.formats.capture.comments import without_comments
-from pknd.formats.capture.excerpts import excerpt_of
-from pknd.formats.capture.html import visible_text
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.excerpts import excerpt_of
+from pknd.formats.capture.syntax.html import visible_text
 from pknd.formats.html.renderer import Renderer, as_written
 from pknd.formats.html.texts import WEB, cleaned
-from pknd.library.authoring.link_targets import named_item
-from pknd.library.authoring.link_titles import linking_by_name
-from pknd.library.items.content_reader import ContentReader
-from pknd.library.items.embeds import Embeds, Text, assembled
-from pknd.library.items.joined import joined_links
-from pknd.library.items.links import Links, links_in
+from pknd.library.contents.reader import ContentReader
+from pknd.library.links.embeds import Embeds, Text, assembled
+from pknd.library.links.resolved import Links, links_in
+from pknd.library.links.targets import named_item
+from pknd.library.links.titles import linking_by_name
+from pknd.library.versions.joined_text import joined_links
 from pknd.network.contents.content import SHOWN_TEXT_BYTES
-from pknd.social.trust.circles import PUBLIC
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged

@@ -1,0 +1,1 @@
+"""Fields at the beginning of a text: audience, dates, language and tags."""

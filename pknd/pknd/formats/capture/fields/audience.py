@@ -1,0 +1,191 @@
+"""Who may read a text, by its own fields: its audience, and what other programs write to hold a text back.
+
+Fields only ever narrow an audience: `publish: true` says nothing about people. In doubt the text is private,
+and the user is told why.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.fields.parsing import Field, Value, flat, joined
+
+AUDIENCE = "audience"
+PRIVATE = "private"
+_AUDIENCES = (PRIVATE, "trusted", "public")
+
+# Names are compared without spaces, hyphens, underscores and dots, and without these beginnings.
+_OF_PROGRAMS = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
+# A field of these names holds a text back unless it says no. `draft.of` is TiddlyWiki's.
+_HOLDS_BACK = frozenset(
+    {
+        *(
+            "draft",
+            "draftof",
+            "private",
+            "hidden",
+            "unlisted",
+            "unpublished",
+            "secret",
+            "confidential",
+            "headless",
+        ),
+        *("nopublish", "donotpublish", "noexport", "notpublic", "password"),
+    }
+)
+# A field of these names holds a text back if it says no. `permalink: false` is Eleventy's.
+_LETS_OUT = frozenset(
+    {
+        *("publish", "published", "public", "share", "shared", "visible", "listed", "online", "render"),
+        "permalink",
+    }
+)
+# These also count within another field, as in Hugo's `params`. Others may mean a part of a page there.
+_ANYWHERE = frozenset({"draft", "private", "publish", "published"})
+_STATUS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
+_VISIBILITY = frozenset({"visibility", "privacy", "access", "sharing"})
+# Hugo: whether a page is made, and whether lists show it.
+_BUILD = frozenset({"build"})
+_NO = frozenset(
+    {"false", "no", "n", "f", "off", "0", "nil", "none", "never", "nein", "non", "not yet", "later", "soon"}
+)
+_HELD_BACK = frozenset(
+    [
+        "draft",
+        "drafts",
+        "private",
+        "hidden",
+        "unpublished",
+        "unlisted",
+        "secret",
+        "confidential",
+        "wip",
+        "pending",
+        "scheduled",
+        "entwurf",
+        "privat",
+        "brouillon",
+        "privé",
+        "borrador",
+        "privado",
+        "черновик",
+    ]
+)
+_OPEN = frozenset(
+    "public published everyone everybody all open world anyone visible listed true yes 1".split()  # noqa: SIM905
+)
+_NOT = frozenset({"not", "non", "never", "no"})
+# A tag that says the same; `noexport` is Org's.
+_TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
+
+
+@value_class
+class Readers:
+    """Who may read a text: `audience` None where it does not say, `reason` in words why it is narrower, and
+    `warning` where the user has to mend something. `circle`: a name that is none of the three audiences, so
+    that the text is private unless it is the name of a circle or a person."""
+
+    audience: str | None = None
+    reason: str = ""
+    warning: str = ""
+    circle: str | None = None
+
+
+def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
+    """Who may read a text with these fields and tags. `unread` says what may have named its readers and
+    cannot be read."""
+    if unread:
+        return Readers(PRIVATE, unread, f"{unread}; it is kept private")
+    said = [entry for entry in entries if entry.name == AUDIENCE]
+    found = _stated(said) if said else Readers()
+    if found.audience != PRIVATE or found.circle is not None:
+        for entry in entries:
+            if (reason := _held_back(entry.name, entry.value)) is not None:
+                return Readers(PRIVATE, reason)
+        # Of `status/draft` and `private/diary` a part says it. A tag is a weaker word than the field: it may
+        # only be what the text is about.
+        held = next((tag for tag in tags if not _TAGS.isdisjoint(tag.casefold().split("/"))), None)
+        if held is not None and found.audience is None:
+            return Readers(PRIVATE, f"it is tagged {held}")
+    return found
+
+
+def _stated(said: Sequence[Field]) -> Readers:
+    line, value, circle = said[0].line, said[0].value, None
+    if len(said) > 1:
+        problem = f"line {said[1].line}: the text says its audience twice"
+    elif not isinstance(value, str) or not value.strip():
+        problem = f"line {line}: the audience is not one word"
+    elif (name := " ".join(value.split()).casefold()) not in _AUDIENCES:
+        problem = f'line {line}: there is no audience "{name[:40]}"'
+        circle = " ".join(value.split())
+    else:
+        return Readers(name, f"it says audience: {name}" if name != "public" else "")
+    return Readers(
+        PRIVATE,
+        problem,
+        f"{problem}; it is kept private: write private, trusted, public, or the name of a circle or person",
+        circle,
+    )
+
+
+def _held_back(name: str, value: Value) -> str | None:
+    """Why a field makes a text private, in words; None where it does not."""
+    if isinstance(value, dict):
+        return _held_back_within(name, value)
+    bare = _bare(name)
+    if bare not in _NAMES:
+        return None
+    texts = [text for text in (" ".join(one.split()) for one in flat(value)) if text]
+    if not texts:
+        return None
+    if _holds_back(bare, " ".join(texts).casefold()):
+        return f"it says {name}: {texts[0][:40]}" if bare != "password" else "it has a password"
+    return None
+
+
+def _holds_back(bare: str, text: str) -> bool:
+    if bare in _HOLDS_BACK:
+        return text not in _NO
+    if bare in _LETS_OUT:
+        return text in _NO
+    words = set(re.findall(r"\w+", text))
+    is_denied = not words.isdisjoint(_NOT) and not words.isdisjoint(_OPEN)
+    return bool(words & _HELD_BACK) or is_denied or (bare in _VISIBILITY and not words & _OPEN)
+
+
+def _held_back_within(name: str, value: dict[str, Value]) -> str | None:
+    if _bare(name) in _BUILD:
+        for key in ("render", "list"):
+            said = next(flat(value.get(key)), "").casefold()
+            if said in _NO or (key == "render" and said == "link"):
+                return f"it says {name}: {key}: {said}"
+    for key, one in _within(value):
+        if _bare(key) in _ANYWHERE and (reason := _held_back(key, one)) is not None:
+            return reason
+    return None
+
+
+def _within(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
+    for key, one in value.items():
+        if not isinstance(one, dict):
+            yield key, one
+
+
+@lru_cache(maxsize=1024)
+def _bare(name: str) -> str:
+    """A field's name as it is compared: `dg-publish` and `isPublished` become publish and published."""
+    bare = joined(name)
+    short = _OF_PROGRAMS.sub("", bare)
+    return short if short in _NAMES else bare
+
+
+_NAMES = _HOLDS_BACK | _LETS_OUT | _STATUS | _VISIBILITY | _BUILD
+
+
+def names_readers(name: str) -> bool:
+    """Whether a field of this name may say who reads a text."""
+    return name == AUDIENCE or _bare(name) in _NAMES

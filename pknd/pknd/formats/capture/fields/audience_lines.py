@@ -1,0 +1,93 @@
+"""Lines near the beginning of a text that seem to name its audience outside any readable field."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Sequence
+
+from pknd.formats.capture.fields.audience import AUDIENCE
+from pknd.formats.capture.fields.lines import FENCES, bare, fence_end, first_line_at, paragraph_end
+from pknd.formats.capture.fields.parsing import KEY, Field, Value, folded, visible
+
+# `audiance` is a slip of the pen; taken for a field that nobody knows, it would publish the text.
+_ALIKE = 0.8
+# A fence that an editor has made typographic, that somebody made longer, or that says its language.
+_LIKE_A_FENCE = re.compile(r"(?:[-–—―−]{2,}|—|\+{2,}).*")
+_AUDIENCE_WORD = re.compile(
+    r"[\s\"'“”„‘’\[({]*(?:private|trusted|public)[\s\"'“”‘’\])},;.]*(?:#.*)?$", re.IGNORECASE
+)
+_PARTS = ("aud", "dience")
+
+
+def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
+    """Describe the line where a text that begins with `head` seems to name its audience unreadably; empty if
+    there is none. Its front matter takes `end` lines and has these `entries`."""
+    folded_head = head.casefold()
+    if not any(part in folded_head for part in _PARTS):
+        return ""
+    for entry in entries:
+        if _is_within(entry.value):
+            return _misplaced(entry.line)
+    lines = head.splitlines(keepends=True)
+    names = {entry.name: entry.line for entry in entries}
+    if end and AUDIENCE not in names:
+        for name, number in names.items():
+            if difflib.get_close_matches(name, [AUDIENCE], cutoff=_ALIKE):
+                return f'line {number}: the field {name} looks like "{AUDIENCE}"'
+        if (line := audience_line(lines, 0, end)) is not None:
+            return _misplaced(line)
+    rest = first_line_at(lines, end)
+    if rest is None or (AUDIENCE in names and not end):
+        return ""
+    line = _stray_line(lines, rest)
+    return "" if line is None else _misplaced(line)
+
+
+def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
+    """Find the first line, counted from 1, like `audience: …`; with `word` only if a known audience
+    follows."""
+    for at in range(begin, end):
+        text = visible(lines[at])
+        match = KEY.match(text)
+        if match is None or folded(match["key"]) != AUDIENCE:
+            continue
+        if not word or _AUDIENCE_WORD.match(text, match.end()) is not None:
+            return at + 1
+    return None
+
+
+def _stray_line(lines: Sequence[str], at: int) -> int | None:
+    """Find a line at the beginning of a text (line `at`) that names an audience outside the front matter."""
+    begin: int | None = at
+    # Empty blocks are passed over.
+    while begin is not None and bare(lines[begin]) in FENCES:
+        at, begin = begin, first_line_at(lines, begin + 1)
+    if begin is None:
+        return None
+    opening = bare(lines[at])
+    if opening in FENCES:
+        end = fence_end(lines, at)
+        if end is None:
+            return audience_line(lines, begin, paragraph_end(lines, begin), word=True)
+        return audience_line(lines, begin, end)
+    if _LIKE_A_FENCE.fullmatch(opening) is not None:
+        begin = first_line_at(lines, at + 1)
+        return None if begin is None else audience_line(lines, begin, paragraph_end(lines, begin))
+    # Fields without a line before them, or a heading before the front matter.
+    end = paragraph_end(lines, at)
+    following = first_line_at(lines, end)
+    if following is not None and bare(lines[following]) in FENCES[:2]:
+        end = paragraph_end(lines, following)
+    return audience_line(lines, at, end, word=True)
+
+
+def _is_within(value: Value) -> bool:
+    """Tell whether a value has a field called audience somewhere inside."""
+    if isinstance(value, dict):
+        return AUDIENCE in value or any(map(_is_within, value.values()))
+    return isinstance(value, list) and any(map(_is_within, value))
+
+
+def _misplaced(line: int) -> str:
+    return f"line {line}: this seems to name the audience, but is not in the front matter"

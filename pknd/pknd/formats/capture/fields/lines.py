@@ -1,0 +1,47 @@
+"""Lines at a text's beginning: blank ones, fences of front matter, and those that look like fields."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pknd.formats.capture.fields.parsing import KEY, folded, visible
+
+YAML_FENCE, TOML_FENCE = "---", "+++"
+# Closes YAML as well: the end of a document (YAML 1.2.2, 9.1.2), as pandoc reads it.
+YAML_END = "..."
+FENCES = (YAML_FENCE, TOML_FENCE, YAML_END)
+
+
+def bare(line: str) -> str:
+    return visible(line).strip()
+
+
+def first_line_at(lines: Sequence[str], begin: int = 0) -> int | None:
+    """The first line that is not blank."""
+    return next((at for at in range(begin, len(lines)) if bare(lines[at])), None)
+
+
+def paragraph_end(lines: Sequence[str], begin: int) -> int:
+    return next((at for at in range(begin, len(lines)) if not bare(lines[at])), len(lines))
+
+
+def fence_end(lines: Sequence[str], at: int) -> int | None:
+    """The line that closes the block that line `at` opens; one at the left edge before an indented one."""
+    opening = bare(lines[at])
+    ends = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
+    indented = None
+    for number in range(at + 1, len(lines)):
+        line = lines[number]
+        if not any(end in line for end in ends) or bare(line) not in ends:
+            continue
+        if not line[0].isspace():
+            return number
+        if indented is None and bare(line) == opening:
+            indented = number
+    return indented
+
+
+def is_field(line: str, known: Sequence[str]) -> bool:
+    """Whether a line looks like a field. Without a space behind its colon only one of a `known` name does."""
+    match = KEY.match(visible(line))
+    return match is not None and (match["space"] is not None or folded(match["key"]) in known)

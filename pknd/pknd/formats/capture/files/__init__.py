@@ -1,0 +1,1 @@
+"""Files and folders on disk: safe reading, media types, and files to leave out."""

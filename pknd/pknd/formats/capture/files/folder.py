@@ -1,0 +1,350 @@
+"""Walk over the files of a folder, in a steady order, without ever leaving it."""
+
+from __future__ import annotations
+
+import codecs
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
+
+from pkn_protocol.control.work import HIDDEN
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.values import value_class
+from pkn_system import system
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.files.clutter import (
+    NEVER_TAKEN,
+    PLACEHOLDER,
+    clutter_by_content,
+    clutter_file,
+    clutter_folder,
+)
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.secrets.files import (
+    secret_by_entries,
+    secret_file,
+    secret_folder,
+)
+
+if TYPE_CHECKING:
+    from pathspec import GitIgnoreSpec
+
+# Nobody writes as much by hand; a larger file is read in part.
+_MOST_BYTES = 256 * 1024
+# Deeper than any garden; a loop of mounts ends here too.
+MOST_LEVELS = 64
+
+
+@value_class
+class _Patterns:
+    """The patterns of one ignore file; `base` is the folder that they are about, with a slash at its end."""
+
+    base: str
+    name: str
+    spec: GitIgnoreSpec
+
+
+@value_class
+class IgnoreRules:
+    """The ignore files that hold in one folder, the outermost first."""
+
+    git: tuple[_Patterns, ...] = ()
+    own: tuple[_Patterns, ...] = ()
+
+    def inside(self, folder: str, names: Iterable[str]) -> IgnoreRules:
+        """Add the ignore files of a folder, of which `names` are the entries."""
+        rules, names = self, frozenset(names)
+        if ".git" in names:
+            # A repository inside another one is told nothing by it.
+            exclude = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
+            rules = replace(rules, git=exclude)
+        if ".gitignore" in names:
+            rules = replace(rules, git=rules.git + _read(folder, ".gitignore"))
+        if ".pknignore" in names:
+            rules = replace(rules, own=rules.own + _read(folder, ".pknignore"))
+        return rules
+
+    def ignoring(self, path: str, *, is_folder: bool) -> str | None:
+        """Name the ignore file that leaves a path out; empty where one says to take it, None if none says."""
+        for patterns in (*reversed(self.own), *reversed(self.git)):
+            inner = path[len(patterns.base) :] + ("/" if is_folder else "")
+            ignored = patterns.spec.check_file(inner).include
+            if ignored is not None:
+                return patterns.name if ignored else ""
+        return None
+
+
+def rules_above(folder: str) -> IgnoreRules:
+    """Read the ignore files of the folders around `folder`."""
+    rules = IgnoreRules()
+    parents: list[str] = []
+    above = os.path.dirname(folder)  # noqa: PTH120
+    while above not in parents:
+        parents.append(above)
+        above = os.path.dirname(above)  # noqa: PTH120
+    for parent in reversed(parents):
+        names = (".git", ".gitignore", ".pknignore")
+        rules = rules.inside(parent, [one for one in names if os.path.lexists(os.path.join(parent, one))])  # noqa: PTH118
+    return rules
+
+
+def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
+    """The patterns of an ignore file; none where it cannot be read. Bad lines are passed over, as by git."""
+    try:
+        with open_regular(Path(folder, name)) as file:
+            data = file.read(_MOST_BYTES)
+    except OSError:
+        return ()
+    from pathspec import GitIgnoreSpec
+
+    # PowerShell's `>` writes UTF-16.
+    is_wide = data.startswith(codecs.BOM_UTF16_LE)
+    text = data.decode("utf-16", "replace") if is_wide else data.decode("utf-8-sig", "surrogateescape")
+    lines: list[str] = []
+    for line in text.split("\n"):
+        try:
+            GitIgnoreSpec.from_lines([line.removesuffix("\r")])
+        except ValueError:
+            continue
+        lines.append(line.removesuffix("\r"))
+    base = folder.removesuffix(os.sep) + os.sep
+    return (_Patterns(base, name, GitIgnoreSpec.from_lines(lines)),)
+
+
+@value_class
+class FoundFile:
+    """File of a walk, or the reason for leaving it out.
+
+    `ignored` says in words why a file, or a whole folder, is left out; `secret` that it holds keys or
+    passwords.
+    """
+
+    path: Path
+    root: Path
+    problem: CaptureError | None = None
+    ignored: str | None = None
+    secret: bool = False
+
+
+class KnownFiles(Protocol):
+    """Files that an earlier walk has judged. A later walk passes over them."""
+
+    def enter(self, folder: str) -> None:
+        """Note a folder whose files are taken."""
+
+    def is_known(self, entry: os.DirEntry[str]) -> bool:
+        """Tell whether a regular file is still as it was."""
+
+
+def walk(
+    roots: Sequence[Path],
+    everything: bool = False,
+    *,
+    also: AbstractSet[Path] = frozenset(),
+    known: KnownFiles | None = None,
+) -> Iterator[FoundFile]:
+    """Find the files at and below `roots`, sorted by name, each once, and all that is left out with the
+    reason.
+
+    A folder that is left out is told once, without its files. `everything` takes all of it, `also` those
+    paths. A root is taken as it was named, unless it is secret; of several, which a shell may have listed,
+    folders are judged like others.
+
+    Links inside a folder are not followed, and one that leads out of it is reported, so that importing a
+    folder can never publish what lies elsewhere. Pipes, sockets and devices are reported.
+    """
+    seen: set[str] = set()
+    named = frozenset(str(Path.cwd() / root) for root in roots)
+    for root in roots:
+        absolute = Path.cwd() / root
+        if absolute.is_dir():
+            one = _Walk(absolute.resolve(), seen, named, everything, also, known)
+            listed = len(roots) > 1
+            rules = rules_above(str(absolute))
+            reason = None
+            if listed and not absolute.name.startswith("."):
+                reason = one.why_folder(str(absolute), absolute.name, _beside(absolute), rules)
+            if reason is None:
+                if rules.ignoring(str(absolute), is_folder=True):
+                    rules = IgnoreRules()
+                yield from one.below(str(absolute), rules, 0, judged=listed)
+            else:
+                yield FoundFile(absolute, one.root, ignored=reason.words, secret=reason.secret)
+        elif str(absolute) not in seen:
+            seen.add(str(absolute))
+            secret = None
+            if not everything and absolute not in also and absolute.is_file():
+                secret = secret_file(str(absolute), absolute.name)
+            yield FoundFile(absolute, absolute.parent, ignored=secret, secret=secret is not None)
+
+
+@value_class
+class _Reason:
+    """Reason for leaving out a file or folder."""
+
+    words: str
+    secret: bool = False
+
+
+@value_class
+class _Walk:
+    """The walk through one root. Paths are texts here: it is quick work for tens of thousands of files."""
+
+    root: Path
+    seen: set[str]
+    named: AbstractSet[str]
+    everything: bool
+    also: AbstractSet[Path]
+    known: KnownFiles | None
+
+    def below(
+        self, folder: str, rules: IgnoreRules, level: int, *, judged: bool = True, chosen: bool = False
+    ) -> Iterator[FoundFile]:
+        """Find the files below a folder. A `judged` folder is left out if its entries show that all is
+        clutter; in a `chosen` one only secrets are left out."""
+        try:
+            with os.scandir(folder) as listed:
+                entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
+        except OSError as error:
+            path = Path(folder)
+            yield FoundFile(
+                path, self.root, CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}")
+            )
+            return
+        names = frozenset(entry.name for entry in entries)
+        reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
+        if reason is not None:
+            yield FoundFile(Path(folder), self.root, ignored=reason.words, secret=reason.secret)
+            return
+        rules = rules.inside(folder, names)
+        if self.known is not None:
+            self.known.enter(folder)
+        parent = Path(folder)
+        for entry in entries:
+            if entry.name in NEVER_TAKEN:
+                continue
+            if self.known is not None and entry.is_file(follow_symlinks=False) and self.known.is_known(entry):
+                continue
+            path = parent / entry.name
+            if system.mark_of(entry) == "link":
+                if self.everything or not entry.name.startswith("."):
+                    yield from _linked(path, self.root)
+            elif entry.is_dir(follow_symlinks=False):
+                yield from self._folder(entry, names, rules, level + 1, chosen=chosen)
+            elif not entry.is_file(follow_symlinks=False):
+                if self.everything or not entry.name.startswith("."):
+                    problem = CaptureError("not-a-file", f"{shown(path)} is not a regular file")
+                    yield FoundFile(path, self.root, problem)
+            elif entry.path not in self.seen:
+                self.seen.add(entry.path)
+                reason = self._why_file(entry, rules, chosen=chosen)
+                if reason is None:
+                    yield FoundFile(path, self.root)
+                else:
+                    yield FoundFile(path, self.root, ignored=reason.words, secret=reason.secret)
+
+    def _folder(
+        self,
+        entry: os.DirEntry[str],
+        beside: AbstractSet[str],
+        rules: IgnoreRules,
+        level: int,
+        *,
+        chosen: bool,
+    ) -> Iterator[FoundFile]:
+        reason = self.why_folder(entry.path, entry.name, beside, rules, chosen=chosen)
+        if (
+            reason is None
+            and system.mark_of(entry) == "hidden"
+            and not (chosen or self._is_taken(entry.path))
+        ):
+            reason = _Reason(HIDDEN)
+        path = Path(entry.path)
+        if reason is not None:
+            yield FoundFile(path, self.root, ignored=reason.words, secret=reason.secret)
+        elif level >= MOST_LEVELS:
+            problem = CaptureError("too-deep", f"{shown(path)} is {MOST_LEVELS} folders deep, the maximum")
+            yield FoundFile(path, self.root, problem)
+        else:
+            yield from self.below(entry.path, rules, level, chosen=chosen or path in self.also)
+
+    def _is_taken(self, path: str) -> bool:
+        return self.everything or (bool(self.also) and Path(path) in self.also)
+
+    def why_folder(
+        self, path: str, name: str, beside: AbstractSet[str], rules: IgnoreRules, *, chosen: bool = False
+    ) -> _Reason | None:
+        """Say why a folder is left out, by its name and by what lies `beside` it."""
+        if self._is_taken(path):
+            return None
+        if (secret := secret_folder(name)) is not None:
+            return _Reason(secret, secret=True)
+        if chosen:
+            return None
+        said = rules.ignoring(path, is_folder=True)
+        if said:
+            return _Reason(f"by {said}")
+        clutter = None if said == "" else clutter_folder(name, beside)
+        if clutter is None and name.startswith("."):
+            clutter = HIDDEN
+        return None if clutter is None else _Reason(clutter)
+
+    def _why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
+        """Say why a file is left out; blocking. A secret is told as one, whatever else leaves it out."""
+        if self._is_taken(entry.path):
+            return None
+        mark = system.mark_of(entry)
+        # First, since the look for secrets would download it. Notes are small, and say who sees a picture.
+        if (
+            mark == "cloud"
+            and entry.path not in self.named
+            and not entry.name.lower().endswith(NOTE_SUFFIXES)
+        ):
+            return _Reason(PLACEHOLDER)
+        if (secret := secret_file(entry.path, entry.name)) is not None:
+            return _Reason(secret, secret=True)
+        if chosen or entry.path in self.named:
+            return None
+        said = rules.ignoring(entry.path, is_folder=False)
+        if said:
+            return _Reason(f"by {said}")
+        clutter = None if said == "" else clutter_file(entry.name)
+        if clutter is None and (entry.name.startswith(".") or mark == "hidden"):
+            clutter = HIDDEN
+        return None if clutter is None else _Reason(clutter)
+
+
+def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
+    """Say why a folder is left out by what lies in it; clutter only where the folder is `judged` at all."""
+    if (secret := secret_by_entries(names)) is not None:
+        return _Reason(secret, secret=True)
+    clutter = clutter_by_content(names) if judged else None
+    return None if clutter is None else _Reason(clutter)
+
+
+def _beside(path: Path) -> AbstractSet[str]:
+    try:
+        return frozenset(one.name for one in path.parent.iterdir())
+    except OSError:
+        return frozenset()
+
+
+def _linked(path: Path, root: Path) -> Iterator[FoundFile]:
+    try:
+        target = path.resolve(strict=True)
+    except (OSError, RuntimeError):
+        yield FoundFile(path, root, CaptureError("broken-link", f"{shown(path)} is a broken link"))
+        return
+    # A link to a file inside adds nothing: the walk meets that file under its own name.
+    if not target.is_relative_to(root):
+        yield FoundFile(
+            path,
+            root,
+            CaptureError(
+                "link-out", f"{shown(path)} links to a file outside the folder", "import that file by name"
+            ),
+        )

@@ -1,0 +1,300 @@
+"""Capture of files: read safely, told apart by content."""
+
+from __future__ import annotations
+
+import configparser
+import os
+import plistlib
+import re
+from dataclasses import replace
+from pathlib import Path
+from typing import IO
+from urllib.parse import unquote
+
+from pkn_protocol.file_formats import suffix_of
+from pkn_protocol.records.limits import URL_BYTES
+from pknd.formats.capture.captured import (
+    ANALYSED_TEXT_BYTES,
+    REFERENCE_ABOVE_BYTES,
+    Captured,
+    CaptureError,
+    ItemKind,
+)
+from pknd.formats.capture.fields.audience import PRIVATE, readers_of
+from pknd.formats.capture.fields.dates import date_in_name
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.files.media_types import (
+    HEAD_BYTES,
+    PLAIN_BYTES,
+    document_type,
+    has_signature,
+    is_text,
+    may_be_text,
+    media_type,
+    rough_text,
+    text_type,
+)
+from pknd.formats.capture.files.regular_files import NotRegular, open_regular, refuse_database
+from pknd.formats.capture.notes.export_notes import with_noted_fields
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.stated_fields import narrowed
+from pknd.formats.capture.notes.texts import capture_data, capture_page, capture_plain
+from pknd.formats.capture.syntax.encodings import decode_other
+from pknd.formats.capture.syntax.links import links_of
+
+_SECTION, _KEY = "InternetShortcut", "URL"
+_NOTION_ID = re.compile(r" [0-9a-f]{32}$")
+# Folders whose files a program keeps from its site: Jekyll's drafts.
+_HELD_BACK = frozenset({"_drafts", "_private"})
+# Front matter that matters stands within the first bytes.
+_ROUGH_BYTES = 8 * 1024
+_NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
+
+
+def capture_file(path: Path) -> Captured:
+    """Capture one file, which is read once and never waited for (a pipe is refused, not opened for reading).
+
+    Raises:
+        CaptureError: not a regular file, unreadable, or changed while it was read.
+    """
+    refuse_database(path)
+    try:
+        file = open_regular(path)
+    except NotRegular:
+        raise CaptureError(
+            "not-a-file", f"{shown(path)} is not a regular file", "name a file, or import a folder"
+        ) from None
+    except FileNotFoundError:
+        raise CaptureError("not-found", f"{shown(path)} does not exist", "check the path") from None
+    except OSError as error:
+        raise CaptureError(
+            "unreadable", f"{shown(path)} cannot be read: {error.strerror}", "check its permissions"
+        ) from error
+    with file:
+        about = os.fstat(file.fileno())
+        try:
+            captured = with_noted_fields(_capture(path, file, about.st_size), path)
+        except OSError as error:
+            raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
+    parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
+    folder = next((part for part in parts if part in _HELD_BACK), None)
+    if folder is not None and (captured.audience != PRIVATE or captured.circle is not None):
+        reason = f"it is in a folder {folder}"
+        return replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
+    return captured
+
+
+def _capture(path: Path, file: IO[bytes], size: int) -> Captured:
+    head = file.read(HEAD_BYTES)
+    whole = len(head) >= size
+    if whole and (address := address_in(path.name, head)) is not None:
+        return _capture_address(path, address)
+    if (kind := document_type(head, path.name)) is not None:
+        name = file_name(path)
+        document = Captured(ItemKind.FILE, name, kind, name=name)
+        if size > REFERENCE_ABOVE_BYTES:
+            return replace(document, path=path, size=size)
+        data = head + file.read(REFERENCE_ABOVE_BYTES)
+        return replace(document, data=data, size=len(data))
+    if is_text(head, whole=whole):
+        rest = b"" if whole else file.read(max(REFERENCE_ABOVE_BYTES, ANALYSED_TEXT_BYTES) - len(head))
+        return capture_text(path, head + rest, size)
+    if size > REFERENCE_ABOVE_BYTES:
+        # A text in another encoding is read on for its links.
+        rest = b"" if _decoded(head) is None else file.read(ANALYSED_TEXT_BYTES - len(head))
+        return _in_place(path, head + rest, size)
+    return _capture_bytes(path, head + (b"" if whole else file.read(REFERENCE_ABOVE_BYTES)))
+
+
+def _capture_address(path: Path, address: str) -> Captured:
+    return Captured(
+        kind=ItemKind.BOOKMARK,
+        title=stem_of(path),
+        media_type="text/markdown",
+        text="",
+        excerpt="\n" + address,
+        name=file_name(path),
+        url=address,
+    )
+
+
+def capture_text(path: Path, data: bytes, size: int) -> Captured:
+    """Capture a text of `size` bytes in UTF-8, or its beginning."""
+    in_place = size > REFERENCE_ABOVE_BYTES
+    try:
+        text = data.decode("utf-8-sig", errors="ignore" if len(data) < size else "strict")
+    except UnicodeDecodeError:
+        text = "\0"
+    if "\0" in text or "\x1b$" in text:
+        # The head was text and the rest is not: another encoding, or bytes after all.
+        return _in_place(path, data, size, PLAIN_BYTES) if in_place else _capture_bytes(path, data)
+    captured = _captured_text(path, text)
+    if in_place:
+        # The payload is the file with its front matter.
+        body = captured.text if captured.excerpt is None else captured.excerpt
+        return replace(captured, text=text, excerpt=body, data=None, path=path, size=size)
+    if captured.media_type == "text/markdown":
+        return captured
+    return replace(captured, data=data, size=len(data))
+
+
+def _captured_text(path: Path, text: str) -> Captured:
+    name = file_name(path)
+    if "\r" in text and "\n" not in text:
+        # Macs ended lines so until 2001.
+        text = text.replace("\r", "\n")
+    match text_type(name):
+        case "text/markdown":
+            captured = capture_markdown(text, fallback_title=title_of(path), name=name)
+        case "text/plain":
+            captured = capture_plain(text, name=name, stem=title_of(path))
+        case "text/html":
+            return capture_page(text, name=name)
+        case kind:
+            return capture_data(text, kind, name=name)
+    if captured.dated is None and (dated := date_in_name(stem_of(path))) is not None:
+        # An export names files by their titles, and states a date if there is one.
+        return captured if read_front_matter(text).is_exported else replace(captured, dated=dated)
+    return captured
+
+
+def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Captured:
+    name = file_name(path)
+    captured = Captured(
+        kind=ItemKind.FILE,
+        title=name,
+        media_type=kind or media_type(head[:HEAD_BYTES], name, whole=len(head) >= size),
+        path=path,
+        size=size,
+        name=name,
+    )
+    decoded = _decoded(head[:HEAD_BYTES])
+    if decoded is None:
+        return _hidden(captured, head)
+    # Its payload is the file as it is, and no text in UTF-8; its beginning says what it is. What it shows is
+    # for its readers alone, so its links count.
+    whole = _decoded(head) or decoded
+    said = _captured_text(path, decoded[0])
+    return replace(
+        said,
+        kind=captured.kind,
+        media_type=captured.media_type,
+        text=None,
+        excerpt=None,
+        data=None,
+        path=path,
+        size=size,
+        links=links_of(whole[0]),
+        warnings=(*said.warnings, _NOT_SEARCHED),
+    )
+
+
+def _capture_bytes(path: Path, data: bytes) -> Captured:
+    """Capture bytes that are not UTF-8: convert a text in another encoding, or keep the file as it is."""
+    decoded = _decoded(data)
+    if decoded is not None:
+        text, note = decoded
+        captured = _captured_text(path, text)
+        return replace(captured, warnings=(*captured.warnings, note)) if note else captured
+    name = file_name(path)
+    captured = Captured(
+        kind=ItemKind.FILE,
+        title=name,
+        media_type=media_type(data[:HEAD_BYTES], name, whole=len(data) <= HEAD_BYTES),
+        data=data,
+        size=len(data),
+        name=name,
+    )
+    if may_be_text(data[:HEAD_BYTES]):
+        captured = replace(captured, warnings=(_NOT_SEARCHED,))
+    return _hidden(captured, data)
+
+
+def _decoded(data: bytes) -> tuple[str, str] | None:
+    return None if has_signature(data) else decode_other(data)
+
+
+def _hidden(captured: Captured, data: bytes) -> Captured:
+    """Keep bytes private that seem to begin with front matter naming an audience."""
+    rough = rough_text(data[:_ROUGH_BYTES])
+    if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
+        return captured
+    front = read_front_matter(rough)
+    readers = readers_of(front.entries, unread=front.unread)
+    if readers.audience is None:
+        return captured
+    unread = "its front matter may name an audience, but the file is not readable text"
+    return narrowed(captured, readers_of((), unread=unread))
+
+
+def file_name(path: Path) -> str:
+    """Make a file name that can be signed: bytes that are not UTF-8 are replaced."""
+    name = path.name
+    if name.isascii() and "\0" not in name:
+        return name
+    return os.fsencode(name).decode("utf-8", errors="replace").replace("\0", "�")
+
+
+def stem_of(path: Path) -> str:
+    return stem_of_name(file_name(path))
+
+
+def stem_of_name(name: str) -> str:
+    """Cut the suffix off a file name."""
+    stem, _, suffix = name.rpartition(".")
+    return stem if stem and suffix else name
+
+
+def title_of(path: Path) -> str:
+    """Make the title of a note from its file name, as its program shows it: Logseq writes `a/b` as `a___b`
+    and percent-encodes characters, Notion adds an identifier."""
+    whole = stem_of(path)
+    stem = _NOTION_ID.sub("", whole)
+    if "%" in stem and (plain := unquote(stem, errors="replace")).isprintable() and "\ufffd" not in plain:
+        stem = plain
+    return stem.replace("___", "/") or whole
+
+
+def shown(path: Path) -> str:
+    """Show a path in a message, without bytes that are not text."""
+    return os.fsencode(path).decode("utf-8", errors="replace")
+
+
+def address_in(name: str, data: bytes) -> str | None:
+    """The web address of a whole `.url` or `.webloc` file; None for other files, and where there is none."""
+    match suffix_of(name):
+        case ".url":
+            address = _in_shortcut(data)
+        case ".webloc":
+            address = _in_location(data)
+        case _:
+            return None
+    if not address.lower().startswith(("http://", "https://")) or not address.isprintable():
+        return None
+    return address if len(address.encode("utf-8", "replace")) <= URL_BYTES else None
+
+
+def _in_shortcut(data: bytes) -> str:
+    try:
+        text = data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        # Windows writes them in the code page of its user; addresses are ASCII in any.
+        text = data.decode("latin-1")
+    parser = configparser.ConfigParser(interpolation=None, strict=False)
+    try:
+        parser.read_string(text)
+    except configparser.Error:
+        return ""
+    return parser.get(_SECTION, _KEY, fallback="").strip()
+
+
+def _in_location(data: bytes) -> str:
+    try:
+        # It takes no XML that declares entities.
+        found = plistlib.loads(data)
+    except Exception:
+        # The file is anybody's, and it is told nowhere what the parser raises: ExpatError, KeyError,
+        # IndexError, LookupError for an encoding that nobody knows, and more. Then it is a file as any other.
+        return ""
+    address = found.get(_KEY) if isinstance(found, dict) else None
+    return address.strip() if isinstance(address, str) else ""

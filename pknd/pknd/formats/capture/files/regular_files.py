@@ -1,0 +1,45 @@
+"""Opening a path that the user named, which may be anything but a file."""
+
+from __future__ import annotations
+
+import errno
+import io
+import os
+import stat
+from pathlib import Path
+from typing import BinaryIO
+
+from pkn_system import system
+from pknd.formats.capture.captured import CaptureError
+
+_NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
+
+
+class NotRegular(OSError):
+    """The path names a folder, a pipe or a device."""
+
+
+def open_regular(path: Path | str) -> BinaryIO:
+    """Open a regular file for reading. A plain `open` of a pipe would wait for ever.
+
+    Raises:
+        OSError: it cannot be opened, or is `NotRegular`.
+    """
+    descriptor = system.open_descriptor(path)
+    mode = os.fstat(descriptor).st_mode
+    if not stat.S_ISREG(mode):
+        os.close(descriptor)
+        raise NotRegular(errno.EINVAL, "Is a directory" if stat.S_ISDIR(mode) else "Not a regular file", path)
+    # With a stated size Python does not ask whether the file is a terminal.
+    return os.fdopen(descriptor, "rb", io.DEFAULT_BUFFER_SIZE)
+
+
+def refuse_database(path: Path) -> None:
+    """Raise CaptureError for a database of pkn or a symbolic link to one, without opening it."""
+    real = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114 - this one never raises
+    if real.name.lower() in _NAMES and real.with_name("keys").is_dir():
+        raise CaptureError(
+            "unreadable",
+            f"{real.name} is the database of pkn",
+            "make a backup or an export to get a copy of it",
+        )

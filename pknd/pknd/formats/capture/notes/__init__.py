@@ -1,0 +1,1 @@
+"""Notes in Markdown and other markup, read into title, fields and text."""

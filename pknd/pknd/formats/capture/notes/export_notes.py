@@ -1,0 +1,117 @@
+"""Notes that an export leaves in each of its folders.
+
+A note says which file is which item, and has the fields of files that cannot hold any, such as pictures. An
+import reads these fields, so that a private picture stays private.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from dataclasses import field, replace
+from functools import lru_cache
+from pathlib import Path
+
+from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.notes.stated_tags import cleaned
+
+NOTE_NAME = ".pkn-export.json"
+_MOST_BYTES = 256 * 1024 * 1024
+"""A million files of one folder fit."""
+
+
+@value_class
+class NotedFields:
+    """Fields of an item, as front matter has them; `date` in ms since 1970."""
+
+    title: str
+    kind: str
+    audience: str
+    tags: tuple[str, ...] = ()
+    lang: str | None = None
+    date: int | None = None
+    url: str | None = None
+
+
+@value_class
+class NotedFile:
+    """A file that an export wrote: the id of its item, and the SHA-256 of its bytes in hexadecimal.
+
+    `version`, `author` and `expires` are those of its record. `aside`: another file has taken its place.
+    `private`: it has text that only this home holds. `original`: the user imported it, so it is theirs.
+    """
+
+    item: str
+    digest: str
+    fields: NotedFields | None = None
+    version: str | None = None
+    author: str | None = None
+    expires: int | None = None
+    aside: bool = False
+    private: bool = False
+    original: bool = False
+
+
+@value_class
+class ExportNote:
+    """The note of one folder. `folders` are all folders of the export, and stand in its top folder alone."""
+
+    files: Mapping[str, NotedFile] = field(default_factory=dict)
+    folders: tuple[str, ...] = ()
+
+
+def read_note(folder: Path) -> ExportNote:
+    """Read the note of a folder; an empty one if there is none that can be read. Blocking."""
+    path = folder / NOTE_NAME
+    try:
+        about = path.stat()
+    except OSError:
+        return ExportNote()
+    return _read(path, about.st_mtime_ns, about.st_size)
+
+
+@lru_cache(maxsize=4)
+def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
+    if size > _MOST_BYTES:
+        return ExportNote()
+    try:
+        return from_json(ExportNote, json.loads(path.read_text("utf-8")))
+    except (OSError, ValueError, RecursionError, BadShape):
+        return ExportNote()
+
+
+def note_text(note: ExportNote) -> str:
+    """Write a note, with a line for each file, so that tools for texts show its changes."""
+    files = ",\n".join(
+        f" {json.dumps(name)}: {json.dumps(to_json(one, defaults=False))}"
+        for name, one in sorted(note.files.items())
+    )
+    return f'{{"folders": {json.dumps(sorted(note.folders))},\n"files": {{\n{files}\n}}}}\n'
+
+
+def with_noted_fields(captured: Captured, path: Path) -> Captured:
+    """Apply the fields that an export noted of a file; blocking. The text's own word on its readers counts
+    more."""
+    # Few folders have a note, and pathlib takes five times as long to tell.
+    if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
+        return captured
+    noted = read_note(path.parent).files.get(os.fsencode(path.name).decode("utf-8", "replace"))
+    if noted is None or (said := noted.fields) is None:
+        return captured
+    if captured.audience is None and said.audience not in ("public", "trusted", "private"):
+        captured = replace(captured, audience="private", circle=said.audience)
+    return replace(
+        captured,
+        kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else captured.kind,
+        title=said.title,
+        stated_title=said.title,
+        tags=cleaned(said.tags)[0],
+        lang=said.lang,
+        dated=said.date,
+        url=said.url,
+        audience=captured.audience or said.audience,
+        audience_reason=captured.audience_reason or f"it was exported as {said.audience}",
+    )

@@ -1,0 +1,66 @@
+"""Markdown: its fields, its title, and the text that becomes the payload."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.fields.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
+from pknd.formats.capture.fields.parsing import flat
+from pknd.formats.capture.notes.stated_fields import stated
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.hashtags import hashtags
+from pknd.formats.capture.syntax.headings import heading_of
+from pknd.formats.capture.syntax.links import links_of
+
+__all__ = ["capture_markdown", "heading_of"]
+
+
+def capture_markdown(text: str, *, fallback_title: str, name: str | None = None) -> Captured:
+    """Read Markdown, with front matter or properties where it has some.
+
+    Fields that pkn does not use stay in the file alone.
+    """
+    front = read_front_matter(text)
+    body = front.body
+    said = stated(front, hashtags(body))
+    readers, links = said.readers, _links(front, text)
+    seen, seen_links = without_comments(body), links
+    if (shared := without_comments(text)) != text:
+        # A comment may narrow the readers, and says nothing else.
+        fields = read_front_matter(shared)
+        said = stated(fields, hashtags(seen))
+        seen_links = _links(replace(fields, body=seen), shared)
+    heading = heading_of(seen)
+    data = body.encode("utf-8")
+    return Captured(
+        kind=said.kind,
+        title=said.title or heading or fallback_title,
+        media_type="text/markdown",
+        text=body,
+        excerpt=body[front.begin :] if front.begin else None,
+        data=data,
+        size=len(data),
+        name=name,
+        tags=said.tags,
+        lang=said.lang,
+        audience=readers.audience,
+        dated=said.dated,
+        url=said.url,
+        links=seen_links,
+        hidden_links=tuple(sorted(set(links) - set(seen_links))),
+        stated_title=said.title,
+        heading=heading or None,
+        aliases=said.aliases,
+        audience_reason=readers.reason,
+        circle=readers.circle,
+        warnings=(readers.warning, *said.warnings) if readers.warning else said.warnings,
+    )
+
+
+def _links(front: FrontMatter, text: str) -> tuple[str, ...]:
+    """List the links of a text and of its front matter; the id of an exported text is not one."""
+    if not front.is_exported:
+        return links_of(text)
+    named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]
+    return tuple(dict.fromkeys((*named, *links_of(front.body))))

@@ -1,0 +1,91 @@
+"""Texts that are no Markdown: notes in plain text and other markup, web pages, and files of data or code."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pkn_protocol.file_formats import text_format
+from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.fields.audience import Readers, readers_of
+from pknd.formats.capture.fields.audience_lines import unread_audience
+from pknd.formats.capture.fields.front_matter import (
+    FRONT_MATTER_CHARS,
+    FrontMatter,
+    has_front_matter,
+    read_front_matter,
+)
+from pknd.formats.capture.notes.markup import read_markup
+from pknd.formats.capture.notes.stated_fields import narrowed, stated, with_stated
+from pknd.formats.capture.syntax.hashtags import hashtags
+from pknd.formats.capture.syntax.headings import is_placeholder, plain_title
+from pknd.formats.capture.syntax.html import title_and_text
+from pknd.formats.capture.syntax.links import links_of
+
+# A first line that is longer is the beginning of a text, not its title.
+_TITLE_CHARS = 120
+_SCRIPT = "#!"
+
+
+def capture_plain(text: str, *, name: str, stem: str) -> Captured:
+    """A plain text as a note, called by its own syntax, else by its first line, else by `stem`.
+
+    The content stays whole, since front matter may be a part of it.
+    """
+    syntax = text_format(name).reader
+    # The first line of code or data is no title, and # begins a comment there.
+    if text.startswith(_SCRIPT) or syntax == "data":
+        return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
+    front, heading = read_markup(syntax, text, read_front_matter(text))
+    body = front.body[front.begin :]
+    said = stated(front, hashtags(body) if syntax == "prose" else ())
+    captured = with_stated(_text(text, "text/plain", name), said)
+    return replace(
+        captured,
+        kind=said.kind,
+        title=said.title or heading or (_first_title(body) if syntax == "prose" else "") or stem,
+        heading=heading or None,
+        excerpt=body if len(body) < len(text) else None,
+        links=links_of(text),
+    )
+
+
+def capture_page(source: str, *, name: str) -> Captured:
+    """A web page; generators of sites put front matter before its source."""
+    front = read_front_matter(source) if source.lstrip()[:1] in ("-", "+") else FrontMatter((), source)
+    title, seen = title_and_text(front.body)
+    if title is not None and is_placeholder(title):
+        title = None
+    said = stated(front)
+    captured = with_stated(_text(source, "text/html", name), said)
+    return replace(captured, title=said.title or title or name, heading=title, excerpt=seen)
+
+
+def capture_data(text: str, media_type: str, *, name: str) -> Captured:
+    """Data or code, which may begin like front matter: only its readers are asked of it."""
+    head = text[:FRONT_MATTER_CHARS]
+    readers = Readers()
+    if has_front_matter(head):
+        front = read_front_matter(text)
+        readers = readers_of(front.entries, unread=front.unread)
+    elif unread := unread_audience((), head, 0):
+        readers = readers_of((), unread=unread)
+    return narrowed(_text(text, media_type, name), readers)
+
+
+def _text(text: str, media_type: str, name: str) -> Captured:
+    data = text.encode("utf-8")
+    return Captured(
+        kind=ItemKind.FILE,
+        title=name,
+        media_type=media_type,
+        text=text,
+        data=data,
+        size=len(data),
+        name=name,
+    )
+
+
+def _first_title(body: str) -> str:
+    """The first line of a plain text if it is short; of a line of signs, the next."""
+    first = first_line(body, strip="#=")
+    return plain_title(first) if len(first) <= _TITLE_CHARS else ""

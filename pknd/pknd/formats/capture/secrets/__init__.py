@@ -1,0 +1,1 @@
+"""Detection of keys and passwords in files, texts and web addresses."""

@@ -1,0 +1,1 @@
+"""Syntax inside a text: code, links, hashtags, headings, HTML and encodings."""

@@ -1,0 +1,379 @@
+"""Markdown made of the HTML in exports and feeds."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum
+from typing import Any
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.html import visible_text
+
+_MOST_LEVELS = 60
+"""Elements that lie deeper are read as plain text."""
+_BLOCKS = frozenset(
+    {
+        *("en-note", "html", "body", "div", "p", "section", "article", "header", "footer", "main", "aside"),
+        *("nav", "figure", "figcaption", "blockquote", "ul", "ol", "li", "dl", "dt", "dd", "pre", "hr"),
+        *("table", "thead", "tbody", "tfoot", "tr", "td", "th", "h1", "h2", "h3", "h4", "h5", "h6"),
+        *("details", "summary", "center", "form", "fieldset", "address", "caption"),
+    }
+)
+_ONE_LINE = frozenset({"h1", "h2", "h3", "h4", "h5", "h6"})
+_UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
+_AROUND = {
+    **dict.fromkeys(("b", "strong"), "**"),
+    **dict.fromkeys(("i", "em", "cite"), "*"),
+    **dict.fromkeys(("s", "del", "strike"), "~~"),
+}
+_ENTITY = re.compile(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
+_DOCTYPE = re.compile(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
+_SPECIAL = re.compile(
+    r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
+)
+_ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
+_BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
+_MOST_SPAN = 32
+"""Columns in which merged cells count."""
+CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+"""Characters that lxml reads, but refuses to put into an element."""
+_SIGNS = "`*<[_"
+_SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
+_RULE = re.compile(r"[-=_*]{2,}")
+_CHECKED, _UNCHECKED = "[x] ", "[ ] "
+_BREAK = "  \n"
+
+Element = Any
+"""lxml has no types of its own."""
+Replace = Callable[[Element], str | None]
+"""Text in place of an element that only its program knows; None for an ordinary element."""
+
+
+class _Sort(Enum):
+    LINE = 1
+    PARAGRAPH = 2
+    ITEM = 3
+
+
+@value_class
+class _Block:
+    text: str
+    sort: _Sort = _Sort.PARAGRAPH
+
+
+def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
+    """Convert well-formed HTML. Its document type is ignored, with all entities that it declares."""
+    from html.entities import html5
+
+    from lxml import etree
+
+    plain = _ENTITY.sub(lambda name: html5.get(name[1] + ";", name[0].replace("&", "&amp;")), source)
+    parser = etree.XMLParser(
+        recover=True, resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True
+    )
+    root = etree.fromstring(_DOCTYPE.sub("", plain, count=1).encode("utf-8", "replace").strip(), parser)
+    if root is None or _is_cut(parser):
+        return visible_text(source)
+    return markdown_of_element(root, replace)
+
+
+def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
+    """Convert HTML as browsers read it."""
+    root = parsed_html(source)
+    return visible_text(source) if root is None else markdown_of_element(root, replace)
+
+
+def markdown_of_element(
+    element: Element, replace: Replace = lambda _: None, *, is_foreign: bool = False
+) -> str:
+    """Convert a part of a parsed page. A list that the user typed by hand stays one; in a foreign text no
+    character becomes markup."""
+    return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
+
+
+def literal(text: str | None) -> str:
+    """Escape every character that may mean something within a line of Markdown."""
+    return _ANY_MARK.sub(r"\\\g<0>", _SPACES.sub(" ", text or ""))
+
+
+def parsed_html(source: str) -> Element | None:
+    """Parse a page; None if it has no element, or countless ones within each other."""
+    from lxml import etree
+
+    if not source.strip():
+        return None
+    parser = etree.HTMLParser(encoding="utf-8", no_network=True, huge_tree=True)
+    root = etree.fromstring(source.encode("utf-8", "replace"), parser)
+    return None if _is_cut(parser) else root
+
+
+def _is_cut(parser: Element) -> bool:
+    """Whether the parser has left out what lies too deep."""
+    return any("depth" in one.message for one in parser.error_log)
+
+
+class _Converter:
+    def __init__(self, replace: Replace, *, is_foreign: bool) -> None:
+        self._is_foreign = is_foreign
+        self._text = literal if is_foreign else _text
+        self._replace = replace
+
+    def blocks(self, element: Element, level: int, sort: _Sort = _Sort.PARAGRAPH) -> list[_Block]:
+        """Convert the children of an element."""
+        if level > _MOST_LEVELS:
+            return [_Block(self._text("".join(element.itertext())), sort)]
+        found: list[_Block] = []
+        run = [self._text(element.text)]
+
+        def end_run() -> None:
+            text = _tidy(_run(run))
+            if self._is_foreign and _name(element) not in _ONE_LINE:
+                text = _BEGINS_BLOCK.sub(r"\g<0>\\", text)
+            run.clear()
+            if text.startswith((_CHECKED, _UNCHECKED)) and _name(element) != "li":
+                found.append(_Block(f"- {text}", _Sort.ITEM))
+            elif text:
+                found.append(_Block(text, _Sort.PARAGRAPH if _RULE.fullmatch(text) else sort))
+
+        for child in element:
+            name = _name(child)
+            if name and name not in _UNSEEN:
+                if (text := self._replace(child)) is not None:
+                    run.append(text)
+                elif "checkbox" in (child.get("class") or "").split():
+                    run.append(_CHECKED if "checkbox-on" in child.get("class") else _UNCHECKED)
+                elif name in _BLOCKS:
+                    end_run()
+                    found += self._block(child, name, level + 1)
+                elif any(_name(one) in _BLOCKS for one in child.iter()):
+                    end_run()
+                    found += self.blocks(child, level + 1, sort)
+                    if name == "a" and (target := child.get("href")):
+                        found.append(_Block(f"[{literal(target)}]({link_target(target)})"))
+                else:
+                    run.append(self._inline(child, name, level + 1))
+            run.append(self._text(child.tail))
+        end_run()
+        return found
+
+    def _block(self, element: Element, name: str, level: int) -> list[_Block]:
+        if name in ("ul", "ol"):
+            return self._list(element, level, is_numbered=name == "ol")
+        if name == "table":
+            return self._table(element, level)
+        if name == "pre" or "-en-codeblock:true" in _style(element):
+            return [_Block(_fenced(_code(element)))]
+        if name == "hr":
+            return [_Block("---")]
+        if name[0] == "h" and name[1:].isdigit():
+            text = " ".join(_joined(self.blocks(element, level)).split())
+            return [_Block(f"{'#' * int(name[1])} {text}")] if text else []
+        if name == "blockquote":
+            text = _joined(self.blocks(element, level))
+            return [_Block("\n".join(f"> {line}".rstrip() for line in text.splitlines()))] if text else []
+        if name == "div":
+            # An editor's lines; an empty one parts paragraphs.
+            return self.blocks(element, level, _Sort.LINE) or [_Block("")]
+        return self.blocks(element, level)
+
+    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[_Block]:
+        has_boxes = "--en-todo:true" in _style(element)
+        lines: list[str] = []
+        number, mark = _number(element, "start") - 1, ""
+        for child in _list_entries(element):
+            name = _name(child)
+            if name in ("ul", "ol") and lines:
+                # Evernote has an inner list beside the entry that it belongs to.
+                inner = _joined(self._list(child, level + 1, is_numbered=name == "ol"))
+                lines.append(_indented(inner, " " * len(mark)))
+                continue
+            number += 1
+            mark = f"{number}. " if is_numbered else "- "
+            text = _joined(self.blocks(child, level + 1, _Sort.LINE))
+            if has_boxes:
+                text = (_CHECKED if "--en-checked:true" in _style(child) else _UNCHECKED) + text
+            if text:
+                lines.append(mark + _indented(text, " " * len(mark)).lstrip())
+        return [_Block("\n".join(lines), _Sort.ITEM)] if lines else []
+
+    def _table(self, element: Element, level: int) -> list[_Block]:
+        rows = [
+            [cell for cell in row if _name(cell) in ("td", "th")]
+            for row in element.iter()
+            if _name(row) == "tr" and next(row.iterancestors("table"), None) is element
+        ]
+        rows = [row for row in rows if row]
+        if not rows:
+            return self.blocks(element, level)
+        caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
+        # Newsletters lay out their text in tables within tables, and blogs their code beside line numbers.
+        if max(map(len, rows)) == 1 or next(element.iterdescendants("table", "pre"), None) is not None:
+            return caption + [block for row in rows for cell in row for block in self.blocks(cell, level + 1)]
+        grid = list(_grid(rows))
+        width = max(map(len, grid))
+        lines = []
+        for row in grid:
+            cells = [
+                "" if cell is None else _joined(self.blocks(cell, level + 1, _Sort.LINE)) for cell in row
+            ]
+            cells = [re.sub(r"\s*\n\s*", "<br>", cell.replace("|", "\\|")) for cell in cells]
+            lines.append(f"| {' | '.join(cells + [''] * (width - len(cells)))} |")
+        lines.insert(1, "|" + " --- |" * width)
+        return [*caption, _Block("\n".join(lines))]
+
+    def _inline(self, element: Element, name: str, level: int) -> str:
+        if name == "br":
+            return _BREAK
+        if name == "img":
+            source, words = element.get("src") or "", self._text(element.get("alt"))
+            return (
+                f"![{words}]({link_target(source)})" if source and not source.startswith("data:") else words
+            )
+        if name == "input":
+            is_box = element.get("type") == "checkbox"
+            return (_UNCHECKED if element.get("checked") is None else _CHECKED) if is_box else ""
+        if name in ("code", "tt", "kbd", "samp"):
+            text = " ".join("".join(element.itertext()).split())
+            return f"`{text}`" if text and "`" not in text else self._text(text)
+        if level > _MOST_LEVELS:
+            return self._text("".join(element.itertext()))
+        text = _run(self._parts(element, level))
+        if name == "a" and (target := element.get("href")):
+            return _around(text, "[", f"]({link_target(target)})")
+        mark = _AROUND.get(name)
+        return text if mark is None or mark in text else _around(text, mark, mark)
+
+    def _parts(self, element: Element, level: int) -> Iterator[str]:
+        yield self._text(element.text)
+        for child in element:
+            name = _name(child)
+            if name and name not in _UNSEEN:
+                said = self._replace(child)
+                yield self._inline(child, name, level + 1) if said is None else said
+            yield self._text(child.tail)
+
+
+def _list_entries(element: Element) -> Iterator[Element]:
+    """List the entries of a list. Text and inline elements that stand between them become entries too."""
+    loose = element.makeelement("li")
+    loose.text = CONTROLS.sub(" ", element.text or "")
+    for child in [*element, None]:
+        if child is not None and _name(child) not in _BLOCKS:
+            loose.append(child)
+            continue
+        if (loose.text or "").strip() or any(
+            _name(one) not in ("", "br") or (one.tail or "").strip() for one in loose
+        ):
+            yield loose
+        if child is not None:
+            yield child
+            loose = element.makeelement("li")
+            loose.text = CONTROLS.sub(" ", child.tail or "")
+
+
+def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
+    """Put cells in their columns. Markdown has no merged cells, so the places that one covers stay empty."""
+    covered_until: dict[int, int] = {}
+    for number, row in enumerate(rows):
+        line: list[Element | None] = []
+        for cell in row:
+            while covered_until.get(len(line), 0) > number:
+                line.append(None)
+            for column in range(len(line), min(len(line) + _number(cell, "colspan"), _MOST_SPAN)):
+                covered_until[column] = number + _number(cell, "rowspan")
+            line.append(cell)
+        yield line
+
+
+def _number(element: Element, attribute: str) -> int:
+    text = element.get(attribute) or ""
+    return int(text) if re.fullmatch("[0-9]{1,6}", text) else 1
+
+
+def _run(parts: Iterable[str]) -> str:
+    """Join the parts of a line so that `!` and a link make no picture, and two code spans stay two."""
+    found: list[str] = []
+    for part in filter(None, parts):
+        meeting = found[-1][-1] + part[0] if found else ""
+        if meeting == "![":
+            found[-1] = found[-1][:-1] + "\\!"
+        found.append(f" {part}" if meeting == "``" else part)
+    return "".join(found)
+
+
+def _name(element: Element) -> str:
+    """The name of an element; empty for comments and the like."""
+    tag = element.tag
+    return tag.rpartition("}")[2].lower() if isinstance(tag, str) else ""
+
+
+def _style(element: Element) -> str:
+    return "".join((element.get("style") or "").split())
+
+
+def _text(text: str | None) -> str:
+    """Text of a page, in which no sign means anything to Markdown."""
+    if not text:
+        return ""
+    plain = _SPACES.sub(" ", text)
+    if not any(sign in plain for sign in _SIGNS):
+        return plain
+    return _SPECIAL.sub(r"\\\g<0>", plain)
+
+
+def _tidy(text: str) -> str:
+    if "\n" not in text and "  " not in text:
+        return text.strip()
+    lines = [" ".join(filter(None, line.split(" "))) for line in text.split("\n")]
+    return _BREAK.join(lines).strip()
+
+
+def link_target(href: str) -> str:
+    """Write an address as the target of a link."""
+    href = re.sub(r"[<>\r\n]", lambda sign: f"%{ord(sign[0]):02X}", href.strip())
+    return f"<{href}>" if re.search(r"[\s()]", href) else href
+
+
+def _around(text: str, begin: str, end: str) -> str:
+    """Put marks around a text, within the spaces at its ends."""
+    bare = text.strip()
+    if not bare:
+        return text
+    at = text.index(bare)
+    return f"{text[:at]}{begin}{bare}{end}{text[at + len(bare) :]}"
+
+
+def _code(element: Element) -> str:
+    """The lines of a program; editors have a `div` for each."""
+    lines = [child for child in element if _name(child) == "div"]
+    if lines:
+        return "\n".join("".join(line.itertext()).rstrip("\n") for line in lines)
+    for line_end in element.iter("br"):
+        line_end.tail = "\n" + (line_end.tail or "")
+    return "".join(element.itertext()).strip("\n")
+
+
+def _fenced(code: str) -> str:
+    fence = "```"
+    while fence in code:
+        fence += "`"
+    return f"{fence}\n{code}\n{fence}"
+
+
+def _indented(text: str, indent: str) -> str:
+    return "\n".join(indent + line if line else line for line in text.split("\n"))
+
+
+def _joined(blocks: Sequence[_Block]) -> str:
+    """Join blocks: lines and entries of lists stay together, all else is parted by a blank line."""
+    parts: list[str] = []
+    before: _Block | None = None
+    for block in blocks:
+        if block.text and before is not None:
+            is_near = block.sort is before.sort and before.text != ""
+            between = {_Sort.LINE: _BREAK, _Sort.ITEM: "\n"}.get(block.sort, "\n\n") if is_near else "\n\n"
+            parts.append(between if parts else "")
+        parts.append(block.text)
+        before = block
+    return "".join(parts).strip()

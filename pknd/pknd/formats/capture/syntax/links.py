@@ -1,0 +1,197 @@
+"""Links of a text, as their authors wrote them.
+
+Programs write links in many forms: Markdown and HTML, wiki names, org, templates of site generators. Each
+link is returned as written: an href, a `pkn:` id, or `[[…]]` with all that is between the brackets. The file
+or item that it means is found later.
+"""
+
+from __future__ import annotations
+
+import html
+import re
+from collections.abc import Iterator
+from enum import Enum, auto
+from typing import NamedTuple
+
+from pkn_protocol.control.references import ITEM_LINK
+from pknd.formats.capture.syntax.code import without_code
+
+_MOST_CHARS = 1000
+"""Of a target; longer than any path that people write."""
+# The target of [shown](target "title"): brackets in it are paired.
+_INLINE = re.compile(
+    rf"\]\(\s*+(?:<([^<>\n]{{1,{_MOST_CHARS}}}+)>"
+    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)\))"
+)
+# What may stand behind a target: a title, or the size of a picture.
+_TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
+_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
+_DEFINITION = re.compile(
+    rf"^[ >]{{0,9}}\[(?!\^)[^\[\]\n]{{1,{_MOST_CHARS}}}+\]:[ \t]*+(?:\r?\n[ \t]++)?(?:<([^<>\n]+)>|(\S+))",
+    re.MULTILINE,
+)
+_WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MOST_CHARS}}}+)\](?:\]|\[)")
+# Code within a wiki link is a part of it.
+_WIKI_WITH_CODE = re.compile(r"\[\[[^\[\]`\n]++(?>`[^\[\]`\n]++`[^\[\]`\n]*+)++\]\]")
+_PKN = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
+_ELEMENT = re.compile(
+    rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MOST_CHARS}}}+)>",
+    re.IGNORECASE,
+)
+_ATTRIBUTE = re.compile(
+    r"""\b(?:href|src|data|poster)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'>]+))""", re.IGNORECASE
+)
+# Jekyll's and Hugo's ways to name a page or a picture of the site.
+_TEMPLATE = re.compile(
+    r"""\{%-?\s*(?:link|post_url)\s+["']?([^%"'\n]{1,400}?)["']?\s*-?%\}"""
+    r"""|\{\{[<%]\s*(?:rel)?ref\s+(?:path=)?["'`]?([^"'`\s>%]{1,400})"""
+    r"""|\{\{[<%]\s*(?:figure|img|image|video)\s[^<>%\n]{0,200}?\b(?:src|link)=["']?([^"'\s>%]{1,400})"""
+    r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
+)
+
+_SITE_ROOT = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
+_FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
+
+_SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
+_TEMPLATES = ("{{", "{%")
+_MARK = "\ue000"
+"""Around the number of a link, in place of its target; a character of private use."""
+_MARKED = re.compile(f"{_MARK}(\\d+){_MARK}")
+# The fields at the beginning of a text, and pictures and documents that they name.
+_FIELDS_CHARS = 64 * 1024
+_FIELDS = re.compile(r"\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
+_FIELD = re.compile(
+    r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
+    r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
+    re.IGNORECASE | re.MULTILINE,
+)
+
+
+class LinkForm(Enum):
+    """Syntax of a link."""
+
+    INLINE = auto()
+    WIKI = auto()
+    ID = auto()
+    ELEMENT = auto()
+    TEMPLATE = auto()
+
+
+class FoundLink(NamedTuple):
+    """A link from `at` on. Its `target`, as `links_of` returns it, is written from `begin` to `end`."""
+
+    at: int
+    target: str
+    begin: int
+    end: int
+    form: LinkForm
+
+
+def links_of(body: str) -> tuple[str, ...]:
+    """List the targets of a text's links in the order of their first mention, without those in code.
+
+    Files that the fields at its beginning name are included.
+    """
+    named: list[str] = []
+    if body.lstrip()[:3] in ("---", "+++") and (fields := _FIELDS.match(body[:_FIELDS_CHARS])):
+        named = _FIELD.findall(fields[2])
+    return tuple(dict.fromkeys((*named, *_links_of(body))))
+
+
+def _links_of(body: str) -> tuple[str, ...]:
+    if not _may_link(body):
+        return ()
+    if "[[" in body:
+        body = _WIKI_WITH_CODE.sub(lambda link: link[0].replace("`", _MARK), body)
+    found = sorted(
+        (one.at, _destination(one.target).replace(_MARK, "`")) for one in _found(without_code(body))
+    )
+    # What a template writes is told by the template.
+    return tuple(dict.fromkeys(target for _, target in found if target and not target.startswith(_TEMPLATES)))
+
+
+def found_links(body: str) -> list[FoundLink]:
+    """Find the links of a text with their places, in order; none in code, and none within another one."""
+    if not _may_link(body):
+        return []
+    found: list[FoundLink] = []
+    for one in sorted(_found(body), key=lambda one: (one.begin, -one.end)):
+        if one.target and (not found or one.begin >= found[-1].end):
+            found.append(one)
+    # Code is told by the whole text. So each target is replaced by a word of its own, and it is seen which of
+    # them stay when code is removed.
+    parts, at = [], 0
+    for number, one in enumerate(found):
+        parts += [body[at : one.begin], f"{_MARK}{number}{_MARK}"]
+        at = one.end
+    seen = set(_MARKED.findall(without_code("".join([*parts, body[at:]]))))
+    return [one for number, one in enumerate(found) if str(number) in seen]
+
+
+def with_plain_destinations(body: str) -> str:
+    """Rewrite the links that CommonMark does not read: templates, paths with spaces, sizes of pictures."""
+    parts, at = [], 0
+    for link in found_links(body):
+        target = _destination(link.target)
+        is_bare = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"
+        if target != link.target or (is_bare and _FILE_WITH_SPACES.fullmatch(target)):
+            parts += [body[at : link.begin], target.replace(" ", "%20")]
+            at = link.end
+        if is_bare and (size := _SIZE.match(body, link.end)):
+            parts.append(body[at : link.end])
+            at = size.end()
+    return "".join([*parts, body[at:]])
+
+
+def _destination(target: str) -> str:
+    """Return the path that a template writes; any other target as it is."""
+    if not target.startswith(_TEMPLATES):
+        return target
+    target = _SITE_ROOT.sub("", target)
+    found = _TEMPLATE.match(target)
+    return target if found is None else found[found.lastindex or 1].strip() + target.rpartition("}")[2]
+
+
+def _may_link(body: str) -> bool:
+    # Looked for plainly first: most texts have none, and expressions try every character.
+    # A single character is found many times faster than two.
+    return any(sign[-1] in body and sign[0] in body and sign in body for sign in _SIGNS)
+
+
+def _found(body: str) -> Iterator[FoundLink]:
+    if "](" in body:
+        for match in _INLINE.finditer(body):
+            group = 1 if match[1] else 2
+            target = match[1] or _TITLE.sub("", match[2])
+            begin = match.start(group)
+            yield FoundLink(match.start(), _plain(target), begin, begin + len(target), LinkForm.INLINE)
+    if "]:" in body:
+        for match in _DEFINITION.finditer(body):
+            begin, end = match.span(1 if match[1] else 2)
+            yield FoundLink(match.start(), _plain(body[begin:end]), begin, end, LinkForm.INLINE)
+    if "[[" in body:
+        for match in _WIKI.finditer(body):
+            yield FoundLink(match.start(), f"[[{match[1].strip()}]]", *match.span(1), LinkForm.WIKI)
+    if "pkn:" in body:
+        for match in _PKN.finditer(body):
+            yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
+    if "/items/" in body:
+        for match in ITEM_LINK.finditer(body):
+            yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
+    if "<" in body:
+        for match in _ELEMENT.finditer(body):
+            for attribute in _ATTRIBUTE.finditer(match[1]):
+                group = attribute.lastindex or 1
+                begin, end = (match.start(1) + at for at in attribute.span(group))
+                yield FoundLink(match.start(), _plain(body[begin:end]), begin, end, LinkForm.ELEMENT)
+    if "{%" in body or "{{" in body:
+        for match in _TEMPLATE.finditer(body):
+            group = match.lastindex or 1
+            yield FoundLink(match.start(), match[group].strip(), *match.span(group), LinkForm.TEMPLATE)
+
+
+def _plain(target: str) -> str:
+    """Remove escapes of Markdown and HTML from a target."""
+    if "\\" in target:
+        target = re.sub(r"\\([!-/:-@\[-`{-~])", r"\1", target)
+    return html.unescape(target).strip() if "&" in target else target.strip()

@@ -1,0 +1,1 @@
+"""Removal of the place, time and device that cameras write into pictures and films."""

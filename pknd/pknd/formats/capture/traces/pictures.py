@@ -1,0 +1,166 @@
+"""JPEG, PNG and WebP pictures: the parts that say nothing about how to draw them.
+
+The picture itself is not encoded again. Its orientation and its colours stay. Of a damaged picture
+the parts stay that decoders read.
+"""
+
+from __future__ import annotations
+
+import re
+import struct
+import zlib
+from collections.abc import Iterator
+
+from pknd.formats.capture.traces.changes import BadFormat, Change, Read
+
+JPEG, PNG = b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n"
+_EXIF = b"Exif\0\0"
+_KEPT_APPS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
+"""Application segments that say how to draw the picture, and how each begins."""
+_COMMENT, _SCAN, _END = 0xFE, 0xDA, 0xD9
+_MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
+"""The beginning of a segment, or the end of the picture; neither stuffing nor a restart."""
+_FIRST_WINDOW_BYTES, _WINDOW_BYTES = 4096, 1024 * 1024
+_MOST_SEGMENT_BYTES = 64 * 1024
+_PNG_TOLD = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
+_WEBP_DRAWN = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
+_WEBP_TOLD = {b"EXIF": 0x08, b"XMP ": 0x04}
+"""Chunks of WebP with metadata, and the bit that announces each."""
+_ORIENTATION = 0x0112
+
+
+def jpeg_changes(read: Read, size: int) -> list[Change]:
+    """Leave out the metadata of a JPEG picture, and whatever follows it."""
+    gone: list[Change] = []
+    at, turned = 2, 1
+    while at < size:
+        head = read(at, 4)
+        if _MARKER.match(head) is None:
+            # Decoders skip stray bytes, which may be the rest of a damaged segment.
+            following = _next_marker(read, at, size)
+            gone.append(Change(at, following))
+            at = following
+            continue
+        kind = head[1]
+        if kind == _END:
+            # Phones put a film behind the picture, with a place of its own.
+            if at + 2 < size:
+                gone.append(Change(at + 2, size))
+            break
+        end = at + 2 + max(int.from_bytes(head[2:], "big"), 2)
+        if end > size:
+            gone.append(Change(at, size))
+            break
+        if kind == 0xE1 and read(at + 4, len(_EXIF)) == _EXIF:
+            turned = _turned(read(at + 4 + len(_EXIF), end - at))
+        if kind == _SCAN:
+            end = _next_marker(read, end, size)
+        elif not _is_drawn(kind, read(at + 4, 16)):
+            gone.append(Change(at, end))
+        at = end
+    if turned != 1:
+        gone.append(Change(2, 2, _turning(turned)))
+    return gone
+
+
+def _is_drawn(kind: int, begin: bytes) -> bool:
+    if 0xE0 <= kind <= 0xEF:
+        known = _KEPT_APPS.get(kind)
+        return known is not None and begin.startswith(known)
+    return kind != _COMMENT
+
+
+def _next_marker(read: Read, at: int, size: int) -> int:
+    """Find the next segment of a JPEG picture; the end of the file where there is none."""
+    window = _FIRST_WINDOW_BYTES
+    while len(part := read(at, min(window, size - at))) > 1:
+        if (found := _MARKER.search(part)) is not None:
+            return at + found.start()
+        at += len(part) - 1
+        window = _WINDOW_BYTES
+    return size
+
+
+def _turned(tiff: bytes) -> int:
+    """Return the orientation, by Exif's numbers; 1 where it is not given."""
+    order = {b"II": "<", b"MM": ">"}.get(tiff[:2])
+    if order is None:
+        return 1
+    try:
+        (first,) = struct.unpack_from(f"{order}I", tiff, 4)
+        (entries,) = struct.unpack_from(f"{order}H", tiff, first)
+        for number in range(entries):
+            tag, _, _, value = struct.unpack_from(f"{order}HHIH", tiff, first + 2 + 12 * number)
+            if tag == _ORIENTATION:
+                return value if 1 <= value <= 8 else 1
+    except struct.error:
+        return 1
+    return 1
+
+
+def _turning(turned: int) -> bytes:
+    """Make an Exif segment that gives the orientation, and nothing else."""
+    tiff = struct.pack(">2sHIHHHIHHI", b"MM", 42, 8, 1, _ORIENTATION, 3, 1, turned, 0, 0)
+    body = _EXIF + tiff
+    return struct.pack(">BBH", 0xFF, 0xE1, len(body) + 2) + body
+
+
+def png_changes(read: Read, size: int) -> list[Change]:
+    """Leave out the metadata of a PNG picture."""
+    gone: list[Change] = []
+    at = len(PNG)
+    if read(at + 4, 4) != b"IHDR":
+        raise BadFormat
+    while at < size:
+        head = read(at, 8)
+        kind = head[4:]
+        if len(kind) < 4 or not kind.isalpha():
+            # Decoders stop here.
+            return [*gone, Change(at, size)]
+        end = min(at + 12 + int.from_bytes(head[:4], "big"), size)
+        if kind in _PNG_TOLD:
+            turned = _turned(read(at + 8, min(end - at, _MOST_SEGMENT_BYTES))) if kind == b"eXIf" else 1
+            gone.append(Change(at, end, _png_turning(turned) if turned != 1 else b""))
+        at = end
+        if kind == b"IEND":
+            break
+    return [*gone, Change(at, size)] if at < size else gone
+
+
+def _png_turning(turned: int) -> bytes:
+    body = b"eXIf" + _turning(turned)[4 + len(_EXIF) :]
+    return struct.pack(">I", len(body) - 4) + body + struct.pack(">I", zlib.crc32(body))
+
+
+def is_webp(head: bytes) -> bool:
+    return head[:4] == b"RIFF" and head[8:12] == b"WEBP"
+
+
+def webp_changes(read: Read, size: int) -> list[Change]:
+    """Leave out the metadata of a WebP picture, and whatever follows it."""
+    (length,) = struct.unpack("<I", read(4, 4))
+    whole = min(size, 8 + length)
+    if whole < 12:
+        raise BadFormat
+    chunks = list(_webp_chunks(read, whole))
+    gone = [Change(begin, end) for kind, begin, end in chunks if kind not in _WEBP_DRAWN]
+    if gone:
+        told = 0
+        for kind, _, _ in chunks:
+            told |= _WEBP_TOLD.get(kind, 0)
+        left = whole - 8 - sum(change.end - change.begin for change in gone)
+        gone.append(Change(4, 8, struct.pack("<I", left)))
+        for kind, begin, _ in chunks:
+            if kind == b"VP8X":
+                gone.append(Change(begin + 8, begin + 9, bytes([read(begin + 8, 1)[0] & ~told])))
+    return [*gone, Change(whole, size)] if whole < size else gone
+
+
+def _webp_chunks(read: Read, size: int) -> Iterator[tuple[bytes, int, int]]:
+    at = 12
+    while at < size:
+        head = read(at, 8)
+        length = int.from_bytes(head[4:], "little")
+        end = min(at + 8 + length + length % 2, size)
+        yield head[:4], at, end
+        at = end

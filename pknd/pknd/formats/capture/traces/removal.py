@@ -1,0 +1,69 @@
+"""Pictures and films without what cameras write into them: the place, the time, the owner, the device."""
+
+from __future__ import annotations
+
+import struct
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.traces.boxes import box_changes, is_boxes
+from pknd.formats.capture.traces.changes import BadFormat, Piece, Read, joined, pieces_of, reader_of
+from pknd.formats.capture.traces.pictures import JPEG, PNG, is_webp, jpeg_changes, png_changes, webp_changes
+from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
+
+_HEAD_BYTES = 16
+_METADATA_BYTES = 128 * 1024
+"""Of a JPEG, at its beginning. Cameras write no more there."""
+_RAW = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
+"""Formats of cameras that hold a place and are not understood here."""
+
+
+@value_class
+class Cleaned:
+    """A file without traces.
+
+    `pieces` make it up; there are none where it is shared as it is. `is_sure` is False where it may still say
+    where it was taken.
+    """
+
+    pieces: tuple[Piece, ...] = ()
+    is_sure: bool = True
+
+
+def cleaned(read: Read, size: int) -> Cleaned:
+    """Find the parts of a file that may be shared; files of other kinds stay as they are."""
+    head = read(0, _HEAD_BYTES)
+    try:
+        if head.startswith(JPEG):
+            changes = jpeg_changes(read, size)
+        elif head.startswith(PNG):
+            changes = png_changes(read, size)
+        elif is_webp(head):
+            changes = webp_changes(read, size)
+        elif is_boxes(head):
+            changes = box_changes(read, size)
+        elif is_tiff(head):
+            changes = tiff_changes(read, size)
+        else:
+            return Cleaned(is_sure=not head.startswith(_RAW))
+        return Cleaned(pieces_of(changes, size))
+    except (BadFormat, struct.error, LookupError):
+        return Cleaned(is_sure=False)
+
+
+def tells_place(read: Read, size: int) -> bool:
+    """Tell whether a picture or a film may still say where it was taken when it is cleaned."""
+    # Each JPEG can be cleaned, and looking for its parts takes reading all of it.
+    return not read(0, _HEAD_BYTES).startswith(JPEG) and not cleaned(read, size).is_sure
+
+
+def has_traces(read: Read, size: int) -> bool:
+    """Tell whether a file has something to leave out, without reading a whole JPEG."""
+    is_jpeg = read(0, _HEAD_BYTES).startswith(JPEG)
+    return bool(cleaned(read, min(size, _METADATA_BYTES) if is_jpeg else size).pieces)
+
+
+def without_traces(data: bytes) -> bytes:
+    """Return a file that is in memory without traces."""
+    read = reader_of(data)
+    pieces = cleaned(read, len(data)).pieces
+    return joined(pieces, read) if pieces else data

@@ -1,0 +1,1 @@
+"""Changes of an item's readers, and retraction."""

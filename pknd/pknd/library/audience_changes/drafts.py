@@ -1,0 +1,158 @@
+"""Drafts of a move: the new item for other readers, and the notice that ends the old one."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import MOST_COPIED_BYTES, EditRequest
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import link_key, unpack_targets
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.library.editing.edit import edited
+from pknd.library.links.tables import handle_of
+from pknd.library.links.targets import hrefs_of
+from pknd.library.publishing.publisher import Draft
+from pknd.library.references import version_before
+from pknd.library.sources.files import digest_of
+from pknd.library.versions.joined import joined_heads
+from pknd.library.versions.successors import replaced_by
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.audiences import widens
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lasting import lineage
+from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.sources.source_files import sources_of
+from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.store import Store
+
+_MARK = " (moved)"
+
+
+def loses_readers(had: str, now: str, people: PeopleView) -> bool:
+    """Tell whether a move leaves readers out. A circle with all trusted people leaves none of them out."""
+    if had == TRUSTED and name_in(now) is not None and people.trusted:
+        return not people.trusted <= people.readers(now)
+    return widens(now, had, people)
+
+
+def body_of(held: Held) -> Item:
+    if not isinstance(held.record.body, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} is not an item")
+    return held.record.body
+
+
+def stored(store: Store, held: Held, people: PeopleView) -> Captured:
+    """Capture a version as the user reads it. Only a text has its content; blocking.
+
+    Raises:
+        DomainError: the text is not on this machine.
+    """
+    item, request = body_of(held), EditRequest()
+    if joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
+        text = store.read_now(lambda db: joined.own_text(db, store.files, people.me))
+        request = EditRequest(text=text, title=joined.title, tags=joined.tags)
+    try:
+        return replace(edited(store, held, item, request, people), kind=ItemKind(held.record.kind))
+    except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
+        raise _missing(item) from error
+
+
+def moved_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
+    """Draft the item that takes the place of another one; blocking. Its content gets a key of its own.
+
+    Raises:
+        DomainError: the content is not on this machine, or too large to copy.
+    """
+    old, captured = held.record.item_id, stored(store, held, people)
+    try:
+        captured = _with_content(store, held, captured)
+    except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
+        raise _missing(body_of(held)) from error
+    return store.read_now(
+        lambda db: Draft(
+            captured,
+            audience,
+            expires=held.record.expires,
+            page=page_text(db, held.record) or "",
+            handle=handle_of(db, old),
+            was=lineage(db, old),
+        )
+    )
+
+
+def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
+    """Let a text name other items. Earlier programs do not follow a move."""
+    for before, after in ((cid_text(old), cid_text(now)) for old, now in new.items()):
+        if captured.text is not None and before in captured.text:
+            text = captured.text.replace(before, after)
+            links = tuple(href.replace(before, after) for href in captured.links)
+            captured = replace(captured, text=text, data=text.encode(), links=links)
+    return captured
+
+
+def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
+    """Draft the last version of an item. It names neither the new readers nor the new folder."""
+    record = heads[0].record
+    title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
+    text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"
+    kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
+    return Draft(
+        replace(capture_markdown(text, fallback_title=title), kind=kind, title=title),
+        record.audience or PUBLIC,
+        record.item_id,
+        replaced_by(versions(db, record.item_id), [one.record.id for one in heads]),
+        expires=record.expires,
+        is_notice=True,
+    )
+
+
+def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
+    """Draft the version that undoes a notice; blocking. Raises as `stored`."""
+    item = notice.record.item_id
+    before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
+    captured, body = stored(store, before, people), body_of(before)
+    table = unpack_targets(body.targets)
+    return Draft(
+        captured,
+        notice.record.audience or PUBLIC,
+        item,
+        replaced_by(found, [notice.record.id]),
+        body.links,
+        # As they were: the items that they lead to now are about to go.
+        targets={href: table[key] for href in hrefs_of(captured) if (key := link_key(href)) in table},
+        same_as=before.record if captured.data is None and body.payload is not None else None,
+    )
+
+
+def _with_content(store: Store, held: Held, captured: Captured) -> Captured:
+    if captured.data is not None or (payload := body_of(held).payload) is None:
+        return captured
+    if payload.size <= MOST_COPIED_BYTES:
+        return replace(captured, data=store.read_now(lambda db: read_whole(db, store.files, payload)))
+    for source in store.read_now(partial(sources_of, item=held.record.item_id)):
+        came = store.read_now(partial(get, cid=source.record))
+        if came is not None and body_of(came).payload == payload and source.path.is_file():
+            found = capture_file(source.path)
+            if digest_of(source.path, found) == source.digest:
+                return replace(captured, data=found.data, path=found.path, size=found.size)
+    raise DomainError(
+        ErrorCode.TOO_LARGE, f"{captured.title!r} is too large to copy", "download it, and publish the file"
+    )
+
+
+def _missing(item: Item) -> DomainError:
+    return DomainError(ErrorCode.UNREACHABLE, f"the content of {item.title!r} is not on this machine")

@@ -1,0 +1,69 @@
+"""Private note with the old versions and comments of an item that a move takes from its readers."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Comment, Record
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.audience_changes.drafts import body_of
+from pknd.library.publishing.publisher import Draft
+from pknd.library.references import current_version, version_numbers
+from pknd.library.sources.carry_over import stored_text
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.moves import is_notice, later_items
+from pknd.storage.store.records.remarks import remarks_on
+
+
+def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:
+    """List the old versions of an item, and the comments on it."""
+    old = [one for one in versions(db, item) if one.shown and not one.head and not is_notice(one.record)]
+    return old, list(remarks_on(db, item, now=now).comments)
+
+
+def history_drafts(
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, people: PeopleView, now: int
+) -> list[Draft]:
+    """Draft the note, in several parts if it is long; none if the item has no past or has not moved."""
+    old, comments = past_of(db, item, now)
+    new = next((current_version(db, one) for one in later_items(db, item)), None)
+    if new is None or not (old or comments):
+        return []
+    sections = [
+        _section("Comment", one.record, one.record.body.text, people)
+        for one in comments
+        if isinstance(one.record.body, Comment)
+    ]
+    found = versions(db, item)
+    numbers = version_numbers(found, item)
+    for one in found:
+        if one.shown and not is_notice(one.record):
+            captured = stored_text(db, files, one.record)
+            text = "(no text on this machine)" if captured is None else captured.text or ""
+            sections.append(_section(f"Version {numbers[one.record.id]}", one.record, text, people))
+    start = f"From the time before [it](pkn:{cid_text(new.record.item_id)}) got other readers.\n"
+    texts = [start]
+    for section in sections:
+        if texts[-1] != start and len(texts[-1]) + len(section) > ANALYSED_TEXT_BYTES:
+            texts.append(start)
+        texts[-1] += section
+    title = f"History of {body_of(new).title}"
+    return [
+        Draft(replace(capture_markdown(text, fallback_title=title), title=title), PRIVATE) for text in texts
+    ]
+
+
+def _section(what: str, record: Record, text: str, people: PeopleView) -> str:
+    """Quote a text as code, so that its links and tags do not count as the user's."""
+    day = datetime.fromtimestamp(record.time / 1000, UTC).date()
+    name = re.sub(r"[^\w .-]", "", people.name(record.author)[0])
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    return f"\n## {what} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"

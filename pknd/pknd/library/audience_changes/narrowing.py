@@ -1,0 +1,63 @@
+"""Move of an attachment to the fewer readers of the notes that still show it."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pknd.library.audience_changes.drafts import moved_draft, stored, with_ids
+from pknd.library.links.tables import next_targets
+from pknd.library.links.targets import hrefs_of
+from pknd.library.publishing.attachments import Attachment
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.versions.successors import replaced_by
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.sources.source_files import sources_of
+from pknd.storage.store.store import Store
+
+
+async def narrow(store: Store, publisher: Publisher, attachment: Attachment, audience: str) -> None:
+    """Publish an attachment for `audience`, and let its notes show that item.
+
+    Raises:
+        DomainError: a content is not on this machine, or there is no room.
+    """
+    old, people = attachment.held.record.item_id, publisher.people
+    draft = await asyncio.to_thread(moved_draft, store, attachment.held, audience, people)
+    [made] = await publisher.publish([replace(draft, links=attachment.item.links, is_attached=True)])
+    for note in attachment.notes:
+        await publisher.publish(await asyncio.to_thread(_relinked, store, note, old, made.record.id, people))
+
+
+def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:
+    """Draft the next version of a note, which another attachment may have given one just now."""
+    cid = note.record.item_id
+    found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
+    drafts = []
+    for held in found:
+        record, item = held.record, held.record.body
+        if not (held.head and record.author == people.me and isinstance(item, Item)):
+            continue
+        captured = with_ids(stored(store, held, people), {old: new})
+        targets = store.read_now(
+            partial(next_targets, hrefs=hrefs_of(captured), path=None, before=[record.id])
+        )
+        drafts.append(
+            Draft(
+                captured,
+                record.audience or PUBLIC,
+                cid,
+                replaced_by(found, [record.id]),
+                tuple(new if one == old else one for one in item.links),
+                next((one.file for one in sources if one.record == record.id), None),
+                same_as=record if captured.data is None and item.payload is not None else None,
+                derived_from=item.derived_from,
+                targets={href: new if one == old else one for href, one in targets.items()},
+            )
+        )
+    return drafts

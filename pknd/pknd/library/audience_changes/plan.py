@@ -1,0 +1,232 @@
+"""Plan for giving an own item other readers: what goes along, and what becomes of the old item."""
+
+from __future__ import annotations
+
+import sqlite3
+from enum import Enum, auto
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.references import split_version
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import Cid, cid_text, short_id
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_target
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import CaptureError, ItemKind
+from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.library.audience_changes.drafts import body_of, loses_readers
+from pknd.library.editing.archive import is_joint_page
+from pknd.library.links.tables import targets_in
+from pknd.library.links.titles import name_in_link, names_file
+from pknd.library.publishing.attachments import MARKUP, attachments_of
+from pknd.library.publishing.bookmarks import is_feed_entry
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.references import current_version, find_item
+from pknd.library.sources.files import file_of
+from pknd.library.versions.joined import heads_beside, joined_heads
+from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import Held, get, notices_before
+from pknd.storage.store.records.moves import later_items, present_id
+from pknd.storage.store.records.owners import owner_of
+
+_EMBEDDED = ("image/", "audio/", "video/")
+_TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
+
+
+class Ending(Enum):
+    """The fate of an old item."""
+
+    STAYS = auto()
+    NOTICE = auto()
+    RETRACTED = auto()
+
+
+@value_class
+class Moving:
+    """An item that gets a new one. `done` is that, if another note or an interrupted move has made it."""
+
+    heads: list[Held]
+    ending: Ending
+    done: Held | None
+
+    @property
+    def held(self) -> Held:
+        return self.heads[0]
+
+    @property
+    def id(self) -> Cid:
+        return self.held.record.item_id
+
+    @property
+    def audience(self) -> str:
+        return self.held.record.audience or PUBLIC
+
+
+@value_class
+class MovePlan:
+    """`targets` are those of the new text. `unreadable` are linked items that its readers lack, and
+    `retracted` all that readers lose, also from earlier moves."""
+
+    item: Moving
+    audience: str
+    kind: ItemKind
+    path: str | None
+    attachments: list[Moving]
+    targets: dict[str, bytes]
+    unreadable: list[Held]
+    retracted: list[Cid]
+
+
+def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
+    """Find the current version of an item that the user may move. Raises DomainError."""
+    if split_version(ref)[1] is not None:
+        raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
+    named = find_item(db, ref)
+    held = current_version(db, present_id(db, named.record.item_id)) or named
+    if (owner_of(db, held.record.item_id) or held.record.author) != people.me:
+        raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", "ask them")
+    if is_feed_entry(db, held):
+        raise DomainError(ErrorCode.NOT_YOURS, "this text is from a feed", "share its address instead")
+    if not held.head:
+        raise DomainError(ErrorCode.CONFLICT, "it has moved, and the new item is not on this machine")
+    return held
+
+
+def plan_move(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    held: Held,
+    text: str,
+    asked: ReadersRequest,
+    people: PeopleView,
+) -> MovePlan:
+    """Plan the move of a current version. `text` is without hidden comments. Raises DomainError."""
+    old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
+    kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
+    if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot become a {kind} here", "edit it")
+    if heads_beside(db, held) and joined_heads(db, files, held) is None:
+        step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(old)})
+        raise DomainError(ErrorCode.CONFLICT, "it has several current versions", step)
+    if is_wider:
+        _check_origin(db, held, now, people)
+    item = _moving(db, held, now, people, stays=asked.keep)
+    if item.ending is not Ending.STAYS:
+        _check_file(db, old, now, people)
+    linked = {
+        href: cid for one in reversed(item.heads) for href, cid in targets_in(db, one.record, text).items()
+    }
+    attachments = _attachments(db, item, set(linked.values()), now, people)
+    along = {one.id for one in attachments}
+    # The others were found by name among the user's items, perhaps for a link that a colleague wrote.
+    stated = {cid for one in item.heads for cid in linked_ids(db, one.record)}
+    targets: dict[str, bytes] = {}
+    unreadable: dict[Cid, Held] = {}
+    for href, cid in linked.items():
+        targets[href] = ITSELF if cid == old else cid
+        if cid == old or cid in along or (cid in stated and not is_wider):
+            continue
+        if (target := current_version(db, cid)) is None:
+            targets[href] = _by_name(href)
+        elif loses_readers(now, target.record.audience or PUBLIC, people):
+            unreadable[cid] = target
+            # An own draft may follow later. Of a circle's items the new readers get not even an id.
+            is_own = owner_of(db, cid) == people.me and name_in(target.record.audience or "") is None
+            targets[href] = short_id(cid) if is_own and cid in stated else _by_name(href)
+    # The names of a circle's folders are the circle's.
+    path = None if is_wider and name_in(had) is not None else lasting_fields(db, old).path
+    retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
+    path = given_folder(asked.folder) or path
+    return MovePlan(item, now, kind, path, attachments, targets, list(unreadable.values()), retracted)
+
+
+def _by_name(href: str) -> bytes:
+    return wanted_target(name_key(name)) if (name := name_in_link(href)) and not names_file(href) else NOWHERE
+
+
+def _moving(db: sqlite3.Connection, held: Held, now: str, people: PeopleView, *, stays: bool) -> Moving:
+    later = (current_version(db, cid) for cid in later_items(db, held.record.item_id))
+    done = next((one for one in later if one and _is_copy(one, held, now)), None)
+    return Moving(
+        heads_beside(db, held) or [held], Ending.STAYS if stays else _ending(db, held, now, people), done
+    )
+
+
+def _is_copy(later: Held, held: Held, now: str) -> bool:
+    """Tell whether an item was made for `now` from this version: only a first one leaves no doubt."""
+    return (later.record.audience or PUBLIC) == now and held.record.item is None
+
+
+def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> Ending:
+    had = held.record.audience or PUBLIC
+    if name_in(had) is not None and had not in people.circles:
+        return Ending.STAYS
+    if not loses_readers(had, now, people):
+        return Ending.NOTICE
+    return Ending.STAYS if is_joint_page(db, people, held.record.item_id) else Ending.RETRACTED
+
+
+def _retracted(db: sqlite3.Connection, one: Moving, now: str, people: PeopleView) -> list[Cid]:
+    found = [] if one.ending is Ending.STAYS else [one.held, *notices_before(db, one.id)]
+    return [held.record.item_id for held in found if _ending(db, held, now, people) is Ending.RETRACTED]
+
+
+def _attachments(
+    db: sqlite3.Connection, note: Moving, linked: set[Cid], now: str, people: PeopleView
+) -> list[Moving]:
+    """Choose the own files that get a new item. Those that others still need stay too."""
+    found = []
+    for one in attachments_of(db, [note.id], people):
+        is_embedded = one.item.payload is not None and one.item.payload.type.startswith(_EMBEDDED)
+        if (
+            one.held.record.item_id not in linked
+            or one.audience == now
+            or (one.is_standalone and not is_embedded)
+        ):
+            continue
+        # Private notes can show the shared one, and only that one can follow its file.
+        is_needed = one.now is not None and (one.is_standalone or one.audience != PRIVATE)
+        stays = note.ending is Ending.STAYS or is_needed
+        if not stays or widens(one.audience, now, people):
+            found.append(_moving(db, one.held, now, people, stays=stays))
+    return found
+
+
+def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> None:
+    """Refuse more readers for a cutting whose words may be another person's."""
+    while (source := body_of(held).derived_from) is not None:
+        origin = get(db, source)
+        if origin is not None and origin.record.audience in (None, now if name_in(now) else None):
+            return
+        if origin is None or origin.record.author != people.me:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                "it was copied from a text whose author chose other readers",
+                "ask that author to share the original",
+            )
+        held = origin
+
+
+def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
+    """Refuse readers whom the item's file excludes: its next import would leave them behind."""
+    path = file_of(db, item)
+    if path is None or not path.name.lower().endswith(MARKUP):
+        return
+    try:
+        stated = with_circle(capture_file(path), people, now).audience
+    except CaptureError:
+        return  # An import cannot read it either.
+    if stated is not None and audience_of(now, stated, now) != now:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"its file {shown(path)} says that it is for {readers_in_words(people, stated)}",
+            "change that in the file first",
+        )

@@ -1,0 +1,170 @@
+"""Other readers for an own item. The audience of an item is fixed, so a new item takes its place."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.search.believed import is_text
+from pknd.base.errors import DomainError
+from pknd.formats.capture.secrets.files import secret_copy
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.audience_changes.drafts import body_of, moved_draft, notice_draft, stored, with_ids
+from pknd.library.audience_changes.plan import Ending, MovePlan, Moving, own_item, plan_move
+from pknd.library.audience_changes.wording import past_in_words, sentences
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.editing.edit import origin_of
+from pknd.library.editing.item_service import ItemService
+from pknd.library.links.targets import hrefs_of, named_item
+from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.versions.joined_text import read_joined
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.audiences import check_widening, readers_in_words, widens
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.moves import moved_to
+
+_FETCH_SECONDS = 30.0
+_SECRET_BYTES = 8 * 1024 * 1024
+"""Files of keys and passwords are smaller."""
+
+
+class ItemReaders:
+    def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._turn = asyncio.Lock()
+        """A second click must find the item moved."""
+
+    async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
+        """Say what other readers mean for an item, and move it unless it is a dry run."""
+        async with self._turn:
+            store, people, now = self._env.store, self._publisher.people, self._env.now()
+            held = await store.read(lambda db: own_item(db, ref, people))
+            await self._need(held)
+            await read_joined(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
+            captured = await asyncio.to_thread(stored, store, held, people)
+            text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
+            plan = await store.read(lambda db: plan_move(db, store.files, held, text, request, people))
+            if plan.audience == plan.item.audience and plan.kind == held.record.kind:
+                said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
+                return ReadersChanged(said, await self._items.told(held.record, (), unchanged=True))
+            lines = await store.read(lambda db: list(sentences(db, plan, people, now)))
+            if widens(plan.item.audience, plan.audience, people):
+                await asyncio.to_thread(_check_secret, text, plan.audience)
+            for one in (plan.item, *plan.attachments):
+                await self._need(one.held)
+                if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
+                    await store.read(partial(self._check_file, item=body_of(one.held)))
+            if request.dry_run:
+                return ReadersChanged(tuple(lines))
+            if not request.confirmed:
+                await self._check_harmless(plan)
+            record, notes = await self._move(plan)
+            return ReadersChanged(tuple(lines), await self._items.told(record, (*notes_on(captured), *notes)))
+
+    async def check_unmoved(self, item: str) -> None:
+        """Refuse the whole id of an item that has moved."""
+        old = named_item(f"pkn:{item}")
+        if old is not None and await self._env.store.read(lambda db: moved_to(db, old) is not None):
+            step = NextStep(Step.SHOW_ITEM, {"item": item})
+            raise DomainError(ErrorCode.CONFLICT, "it has other readers now, so nothing was sent", step)
+
+    async def _check_harmless(self, plan: MovePlan) -> None:
+        for one in (plan.item, *plan.attachments):
+            title = repr(body_of(one.held).title)
+            check_widening(self._publisher.people, title, one.audience, plan.audience, confirmed=False)
+        if past := await self._env.store.read(lambda db: past_in_words(db, plan.retracted, self._env.now())):
+            raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
+
+    async def _move(self, plan: MovePlan) -> tuple[Record, list[str]]:
+        """Write the new items before the old ones end, so that an interruption loses nothing."""
+        await self._fetch_past(plan)
+        new: dict[Cid, Cid] = {}
+        notes = []
+        for one in (*plan.attachments, plan.item):
+            if one.done is None:
+                draft = await asyncio.to_thread(self._draft, plan, one, new)
+                record = (await self._publisher.publish([draft]))[0].record
+                place = await asyncio.to_thread(self._items.note_on_place, draft)
+                notes += [f"{draft.captured.title!r}: {note}" for note in place]
+            else:
+                record = one.done.record
+            new[one.id] = record.item_id
+        ended = [one for one in (plan.item, *plan.attachments) if one.ending is Ending.NOTICE]
+        if ended:
+            await self._publisher.publish(
+                await self._env.store.read(
+                    lambda db: [notice_draft(db, one.heads, new[one.id]) for one in ended]
+                )
+            )
+        if plan.retracted:
+            request = RetractRequest(tuple(map(cid_text, plan.retracted)), moved=True)
+            async for step in self._items.retract_all(request):
+                if isinstance(step, RetractSummary) and step.former_readers:
+                    names = ", ".join(one.name for one in step.former_readers)
+                    notes.append(f"former readers may still have the old item: {names}")
+        return record, notes
+
+    def _draft(self, plan: MovePlan, one: Moving, new: Mapping[Cid, Cid]) -> Draft:
+        store, people = self._env.store, self._publisher.people
+        draft = moved_draft(store, one.held, plan.audience, people)
+        if one is not plan.item:
+            return replace(draft, is_attached=True, handle=None)
+        targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
+        ids = {
+            cid: Cid(to) for href, to in targets.items() if (cid := named_item(href)) and len(to) == len(cid)
+        }
+        captured = replace(with_ids(draft.captured, ids), kind=plan.kind)
+        targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(captured)}
+        draft = replace(draft, captured=captured, path=plan.path, targets=targets)
+        body = body_of(one.held)
+        if (source := body.derived_from) is not None:
+            origin = store.read_now(lambda db: get(db, source))
+            # Only an own origin may be hidden from the new readers. Another's limits later moves too.
+            if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
+                draft = replace(draft, derived_from=source, links=origin_of(body))
+        return replace(draft, was=(), handle=None) if one.ending is Ending.STAYS else draft
+
+    def _check_file(self, db: sqlite3.Connection, item: Item) -> None:
+        if item.payload is None or item.payload.size > _SECRET_BYTES:
+            return
+        data = read_whole(db, self._env.store.files, item.payload)
+        if found := secret_copy(item.name or "", data):
+            raise DomainError(
+                ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {found}", "share a text without that file"
+            )
+
+    async def _fetch_past(self, plan: MovePlan) -> None:
+        """Fetch the texts for the kept history, since the retraction deletes them on all machines."""
+        past = await self._env.store.read(
+            lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
+        )
+        deadline = self._env.monotonic() + _FETCH_SECONDS
+        for one in past:
+            payload, left = body_of(one).payload, deadline - self._env.monotonic()
+            if one.shown and payload is not None and is_text(payload) and left > 0:
+                await self._items.contents.bring(one, left)
+
+    async def _need(self, held: Held) -> None:
+        if body_of(held).payload is not None:
+            await self._items.contents.need(held, _FETCH_SECONDS)
+
+
+def _check_secret(text: str, audience: str) -> None:
+    try:
+        check_secret(None, text, audience)
+    except DomainError as error:
+        raise DomainError(error.code, error.message, "take it out of the text first") from None

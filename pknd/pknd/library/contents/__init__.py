@@ -1,0 +1,1 @@
+"""Contents of items: making their blocks, reading them, and hidden comments."""

@@ -1,0 +1,201 @@
+"""Hidden comments: taken out of a text for its readers, and put back for its author."""
+
+from __future__ import annotations
+
+import sqlite3
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import accumulate
+from pathlib import Path
+
+from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.text.matching import LineMatcher, TooDifferent
+from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.files.media_types import text_type
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.syntax.comments import (
+    HTML,
+    MARKDOWN,
+    MARKS,
+    comment_spans,
+    comments_in,
+    without_comments,
+    without_spans,
+)
+from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.hidden import hidden_records
+from pknd.storage.store.records.lookup import Held, versions
+
+_READ_BYTES = 1024 * 1024
+_MOST_BYTES = 128 * 1024 * 1024
+"""A file with comments is in memory several times while they are taken out."""
+
+
+def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
+    """Part a content into the bytes that others get, and its comments."""
+    text = data.decode("utf-8", "surrogateescape")
+    shared, found, done = bytearray(), [], 0
+    for begin, end in comment_spans(text, media_type):
+        shared += text[done:begin].encode("utf-8", "surrogateescape")
+        found.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
+        done = end
+    return (bytes(shared) + text[done:].encode("utf-8", "surrogateescape") if found else data), found
+
+
+def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
+    """Take the comments out of an item; blocking. A large file that has some is copied without them.
+
+    Raises:
+        CaptureError: the file cannot be read.
+    """
+    path = captured.path
+    # A large text in another encoding is captured as bytes.
+    kind = text_type(path.name) if path is not None and captured.text is None else captured.media_type
+    if kind not in (MARKDOWN, HTML):
+        return captured, []
+    data, found = split(captured.data or b"" if path is None else _read_if_marked(path), kind)
+    if not found:
+        return captured, []
+    title, excerpt = captured.title, captured.excerpt
+    for _, comment in found:
+        title = title.replace(comment.decode("utf-8", "replace").strip(), "")
+    if excerpt and kind == MARKDOWN:
+        excerpt = _shared_excerpt(captured.text or "", excerpt)
+    shared = replace(
+        captured,
+        title=title,
+        text=None if captured.text is None else data.decode("utf-8-sig", "replace"),
+        excerpt=excerpt,
+        data=data,
+        path=None,
+        is_copied=False,
+        size=len(data),
+    )
+    return shared, found
+
+
+def _shared_excerpt(text: str, excerpt: str) -> str:
+    if not text.endswith(excerpt):
+        return without_comments(excerpt)
+    # It may begin within a comment.
+    skipped = len(text) - len(excerpt)
+    spans = comment_spans(text, MARKDOWN)
+    return without_spans(
+        excerpt, [(max(begin - skipped, 0), end - skipped) for begin, end in spans if end > skipped]
+    )
+
+
+def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
+    """Read the comments that the user wrote into a version or a remark."""
+    return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
+
+
+def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
+    """Put the comments back into the text of a version or a remark."""
+    found = insertions_of(db, record)
+    return inserted(text.encode(), found).decode("utf-8", "replace") if found else text
+
+
+def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
+    """Add the user's comments to the text of a version. They outlast other people's edits of a page."""
+    if held.record.author == me:
+        return as_written(db, held.record, text)
+    return with_earlier_comments(db, files, [held], text, me)
+
+
+def with_earlier_comments(
+    db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
+) -> str:
+    """Add to a text that was made from `bases` the comments of the user's last versions up to these."""
+    found = versions(db, bases[0].record.item_id)
+    own = {one.record.id: one for one in found if one.record.author == me}
+    if not own:
+        return text
+    ancestry = Ancestry({one.record.id: one.record.replaces for one in found})
+    last = ancestry.newest(sorted(ancestry.upto(one.record.id for one in bases) & own.keys()))
+    item = bases[0].record.body
+    kind = item.payload.type if isinstance(item, Item) and item.payload is not None else None
+    shared, typed = split(text.encode("utf-8", "replace"), kind)
+    moved = list(typed)
+    for cid in last:
+        known = {comment.strip() for _, comment in moved}
+        if missing := [one for one in insertions_of(db, own[cid].record) if one[1].strip() not in known]:
+            before = read_text(db, files, own[cid], most=SHOWN_TEXT_BYTES) or ""
+            moved += _moved(missing, before.encode(), shared)
+    if moved == typed:
+        return text
+    # A comment that has come to lie in code would be published with the next edit.
+    for places in (sorted(moved, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in moved]):
+        whole = (data := inserted(shared, places)).decode("utf-8", "replace")
+        if split(data, kind)[0] == shared and stays_hidden(whole, [whole], kind):
+            return whole
+    return text
+
+
+def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
+    """Tell whether a text can be published without showing a comment of those that it was made from.
+
+    Other people's lines can turn a comment into code, also once the front matter is taken off.
+    """
+    comments = {comment for source in sources for comment in comments_in(source, media_type)}
+    if not comments:
+        return True
+    body = read_front_matter(text).body if media_type == MARKDOWN else text
+    after, *before = (without_comments(one, media_type) for one in (body, *sources))
+    lines = {line.strip() for comment in comments for line in comment.split("\n")} - {""}
+    return all(after.count(line) <= sum(one.count(line) for one in before) for line in lines)
+
+
+def _moved(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
+    """Keep each comment in its line. If that has changed, put it below the last line that has not."""
+    old, new = before.split(b"\n"), after.split(b"\n")
+    old_starts, new_starts = ([0, *accumulate(len(line) + 1 for line in lines[:-1])] for lines in (old, new))
+    same: dict[int, int] = {}
+    with suppress(TooDifferent):
+        texts = [[line.rstrip(b"\r").decode("latin-1") for line in lines] for lines in (old, new)]
+        blocks = LineMatcher(None, texts[0], texts[1]).get_matching_blocks()
+        same = {one.a + step: one.b + step for one in blocks for step in range(one.size)}
+    kept = sorted(same)
+    for at, comment in insertions:
+        line = bisect_right(old_starts, at) - 1
+        if line in same:
+            yield new_starts[same[line]] + at - old_starts[line], comment
+        else:
+            above = bisect_right(kept, line)
+            yield new_starts[min(same[kept[above - 1]] + 1, len(new) - 1) if above else 0], _as_line(comment)
+
+
+def _as_line(comment: bytes) -> bytes:
+    comment = comment.strip()
+    closing = b"%%" if comment.startswith(b"%%") else b"-->"
+    return comment + (b"" if comment.endswith(closing) else b"\n" + closing) + b"\n"
+
+
+def _read_if_marked(path: Path) -> bytes:
+    """Read a file whole, unless nothing in it could begin a comment."""
+    try:
+        with open_regular(path) as file:
+            window = b""
+            while not any(mark.encode() in window for mark in MARKS):
+                if not (part := file.read(_READ_BYTES)):
+                    return b""
+                window = window[-3:] + part
+            file.seek(0)
+            data = file.read(_MOST_BYTES + 1)
+    except OSError as error:
+        raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
+    if len(data) > _MOST_BYTES:
+        raise CaptureError(
+            "too-large",
+            f"{shown(path)} is too large to take its hidden comments out",
+            "split it, or give it the suffix .txt to share all of it",
+        )
+    return data

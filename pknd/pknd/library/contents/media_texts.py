@@ -1,0 +1,75 @@
+"""Titles and texts that recordings, films and documents have in themselves."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+from pkn_protocol.file_formats import UNREAD_SUFFIXES, document_format, suffix_of
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.believed import document_of
+from pkn_system import system
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.traces.changes import Read, reader_of
+from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.media.reader import MediaReader, is_medium
+from pknd.storage.store.index.document_texts import DocumentText, put_text, read_later
+
+
+@contextmanager
+def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
+    """Open the content of a captured file: a function that reads parts of it, and its size."""
+    if captured.path is None:
+        data = captured.data or b""
+        yield reader_of(data), len(data)
+        return
+    with open_regular(captured.path) as file:
+        descriptor = file.fileno()
+        yield lambda at, count: system.read_at(descriptor, count, at), os.fstat(descriptor).st_size
+
+
+def described(captured: Captured, reader: MediaReader) -> Captured:
+    """Add the title, date and text that a file has in itself; blocking, up to 25 seconds. A file that cannot
+    be read is called by its name, and keeps its bytes."""
+    if captured.text is not None or (captured.data is None and captured.path is None):
+        return captured
+    facts = _facts(captured, reader)
+    if facts is None:
+        return captured
+    return replace(
+        captured,
+        title=facts.title if facts.title and captured.title == captured.name else captured.title,
+        dated=facts.dated if captured.dated is None else captured.dated,
+        text=facts.text or None,
+        missing_text=facts.missing_text,
+    )
+
+
+def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Captured) -> None:
+    """Store the text that `described` found in a new document, for passages and for showing it."""
+    if document_of(record) is None:
+        return
+    has_file = captured.data is not None or captured.path is not None
+    if has_file and captured.media_type != "text/plain" and (captured.text or captured.missing_text):
+        put_text(db, rowid, DocumentText(captured.text or "", captured.missing_text))
+    else:
+        read_later(db, rowid)
+
+
+def _facts(captured: Captured, reader: MediaReader) -> Facts | None:
+    media_type = captured.media_type
+    kind = document_format(media_type, captured.name)
+    if kind is None and suffix_of(captured.name or "") in UNREAD_SUFFIXES:
+        return Facts(problem=Problem.FORMAT)
+    if kind is None and (not is_medium(media_type) or media_type.startswith("image/")):
+        return None
+    try:
+        with opened(captured) as (read, size):
+            return reader.facts(media_type, read, size) if kind is None else reader.document(kind, read, size)
+    except OSError:
+        # Signing reads the file next, and reports the error.
+        return None

@@ -1,0 +1,166 @@
+"""Blocks of a payload, made from bytes or a file, and sealed unless the audience is public."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.records.ids import Cid, raw_cid
+from pkn_protocol.records.model import Item, Payload, Record
+from pkn_protocol.records.payload import (
+    BLOCK_BYTES,
+    SEALED_CHUNK_BYTES,
+    ManifestEntry,
+    build_tree,
+    cut,
+    seal_chunk,
+    stored_size,
+)
+from pkn_protocol.values import value_class
+from pkn_system import system
+from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
+from pknd.library.contents.hidden_comments import for_others
+from pknd.library.contents.media_texts import opened
+from pknd.storage.store.contents.own_pieces import Piece, length_of, read_content
+
+PAYLOAD_KEY_BYTES = 32
+
+
+@value_class
+class FileReference:
+    """Reference to an own file that stays in its place; its chunks are served while it is unchanged. `pieces`
+    make up the content where that is not the whole file."""
+
+    path: Path
+    size: int
+    mtime_ns: int
+    key: bytes | None
+    chunks: tuple[Cid, ...]
+    pieces: tuple[Piece, ...] = ()
+
+
+@value_class
+class PlannedPayload:
+    """Payload with the blocks to store, or a reference if the file stays in its place. `is_copied`: it will
+    not stay, so its blocks are stored too. `same_as`: the version that has these blocks already."""
+
+    payload: Payload
+    blocks: tuple[tuple[Cid, bytes], ...]
+    reference: FileReference | None = None
+    is_copied: bool = False
+    same_as: Cid | None = None
+
+
+def same_payload(version: Record) -> PlannedPayload:
+    """Plan the payload of a version whose content is that of another one."""
+    item = version.body
+    if not isinstance(item, Item) or item.payload is None:
+        raise TypeError(f"a {version.kind} without a content")
+    return PlannedPayload(item.payload, (), same_as=version.id)
+
+
+def plan_payload(
+    captured: Captured, *, sealed: bool, random_bytes: Callable[[int], bytes], traces: bool
+) -> PlannedPayload | None:
+    """Plan the payload of a captured item; None if it has none. Reads and hashes, so for a thread.
+
+    `traces`: pictures and films keep what cameras wrote into them.
+
+    Raises:
+        CaptureError: the file cannot be read, or changed while it was read.
+    """
+    key = random_bytes(PAYLOAD_KEY_BYTES) if sealed else None
+    if captured.path is not None:
+        planned = _plan_file(captured.path, captured.media_type, key, traces=traces)
+        return replace(planned, is_copied=captured.is_copied)
+    if captured.data is None:
+        return None
+    data = captured.data if traces else without_traces(captured.data)
+    leaves = cut(data, key=key)
+    entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in leaves]
+    root, manifests = build_tree(entries)
+    payload = Payload(captured.media_type, len(data), root, key)
+    return PlannedPayload(
+        payload, (*((e.cid, leaf) for e, leaf in zip(entries, leaves, strict=True)), *manifests)
+    )
+
+
+def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
+    """Whether a payload is what a captured item gives; reads and hashes, so for a thread.
+
+    `traces`: with what a camera wrote into it, and with its hidden comments.
+    """
+    # Sealed under the same key, the same content has the same name.
+    key = payload.key
+    try:
+        plan = plan_payload(
+            captured if traces else for_others(captured)[0],
+            sealed=key is not None,
+            random_bytes=lambda count: key or bytes(count),
+            traces=traces,
+        )
+    except CaptureError:
+        return False
+    return plan is not None and plan.payload.cid == payload.cid
+
+
+def content_sizes(captured: Captured) -> set[int]:
+    """Return how long the content may be: with camera traces or hidden comments, and without."""
+    try:
+        with opened(captured) as (read, size):
+            return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}
+    except (OSError, CaptureError):
+        return {captured.size}
+
+
+def keeps_place(captured: Captured) -> bool:
+    """Whether a picture or a film may say where it was taken, also to others."""
+    if captured.text is not None:
+        return False
+    try:
+        with opened(captured) as (read, size):
+            return tells_place(read, size)
+    except OSError:
+        return False
+
+
+def _plan_file(path: Path, media_type: str, key: bytes | None, *, traces: bool) -> PlannedPayload:
+    try:
+        with open_regular(path) as file:
+            descriptor = file.fileno()
+            before = os.fstat(descriptor)
+            size = before.st_size
+            pieces = (
+                ()
+                if traces
+                else cleaned(lambda at, count: system.read_at(descriptor, count, at), size).pieces
+            )
+            entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in _leaves(descriptor, pieces, key)]
+            after = os.fstat(descriptor)
+    except OSError as error:
+        raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
+    length = length_of(pieces, size)
+    is_whole = sum(entry.length for entry in entries) == stored_size(length, sealed=key is not None)
+    if (before.st_size, before.st_mtime_ns) != (after.st_size, after.st_mtime_ns) or not is_whole:
+        raise CaptureError(
+            "changed",
+            f"{shown(path)} changed while it was read",
+            "publish it again when it no longer changes",
+        )
+    root, manifests = build_tree(entries)
+    chunks = tuple(entry.cid for entry in entries)
+    reference = FileReference(path, after.st_size, after.st_mtime_ns, key, chunks, pieces)
+    return PlannedPayload(Payload(media_type, length, root, key), tuple(manifests), reference)
+
+
+def _leaves(descriptor: int, pieces: Sequence[Piece], key: bytes | None) -> Iterator[bytes]:
+    step = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
+    number = 0
+    while part := read_content(descriptor, pieces, number * step, step):
+        yield part if key is None else seal_chunk(key, number, part)
+        number += 1

@@ -1,0 +1,254 @@
+"""Reader of items' contents. The first chunks can be read while the rest is being fetched."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import FetchSummary
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.work import Progress
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Item, Payload
+from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, BadManifest
+from pkn_protocol.records.walk import PayloadWalk, check_length
+from pkn_protocol.search.believed import is_text
+from pknd.base.errors import DomainError
+from pknd.base.services import PayloadContent
+from pknd.library.contents.saved_files import allowed_by, note_saved
+from pknd.library.references import find_item
+from pknd.network.contents.content import opened
+from pknd.network.contents.fetcher import Fetcher, SharedDownload
+from pknd.network.contents.originals import readopt
+from pknd.network.contents.read_ahead import ReadAhead
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged, lost_original
+from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
+from pknd.storage.store.records.lookup import Held, get
+
+_PUT_BACK = "put the file back, or import it as it is now"
+_TELL_EVERY_S = 0.1
+"""Between two lines of progress."""
+
+
+class ContentReader:
+    """Reader of contents for the control API. `online` gives the connected devices by author."""
+
+    def __init__(
+        self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
+    ) -> None:
+        self._env = env
+        self._fetcher = fetcher
+        self._online = online
+
+    async def bring(self, held: Held, timeout_s: float) -> bool:
+        """Fetch a content within so many seconds; whether it is complete. The fetch continues after that.
+
+        Raises:
+            DomainError: as `fetch`.
+        """
+        # Who only wants to see what is here does not wait until a film was read.
+        await self._look_at_original(held, reads_again=False)
+        await self._let_go_of_spoiled(held)
+        return await self._fetcher.fetch(held, timeout_s)
+
+    async def need(self, held: Held, timeout_s: float) -> None:
+        """Have a content here that something is to be written from.
+
+        Raises:
+            DomainError: it cannot be had.
+        """
+        if not await self.bring(held, timeout_s):
+            raise _unreachable(None)
+
+    async def payload(
+        self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
+    ) -> PayloadContent:
+        """Read the bytes from `first` on, before `last` (None: the end); the first chunk is here on
+        return. `saves`: they may become a file."""
+        held, item, payload = await self._item(ref)
+        first = min(first, payload.size)
+        last = payload.size if last is None else min(last, payload.size)
+        lost = await self._look_at_original(held)
+        chunks = self._chunks(held, payload, first, max(first, last), lost)
+        try:
+            async with asyncio.timeout(timeout_s):
+                begin = await anext(chunks, b"")
+        except TimeoutError:
+            await chunks.aclose()
+            raise _unreachable(lost) from None
+        if saves and not first and last == payload.size:
+            audience = allowed_by(held.record, self._env.keys.author)
+            await note_saved(
+                self._env.store, begin, last, audience, item=held.record.item_id, is_text=is_text(payload)
+            )
+        return PayloadContent(
+            payload.type, payload.size, item.name, _with(begin, chunks), first, max(first, last)
+        )
+
+    async def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
+        """Fetch a content without reading it. Ends when it is complete, unavailable, or the time is up; then
+        the fetch continues."""
+        held, item, payload = await self._item(ref)
+        await self._look_at_original(held)
+        await self._let_go_of_spoiled(held)
+        deadline = self._env.monotonic() + timeout_s
+        async with self._fetcher.following(held) as fetching:
+            if fetching is None:
+                yield FetchSummary(True, payload.size, payload.size)
+                return
+            download = fetching.download
+            while not fetching.is_over and (left := deadline - self._env.monotonic()) > 0:
+                count = download.changes.count
+                yield Progress(download.done, download.total, item.title)
+                await asyncio.wait((fetching.task,), timeout=min(_TELL_EVERY_S, left))
+                if not fetching.is_over:
+                    await _at_most(fetching.changed(count), deadline - self._env.monotonic())
+            if fetching.is_over:
+                complete = fetching.result()
+            else:
+                fetching.goes_on, complete = True, False
+            yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
+
+    async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
+        """Check the own file that a content is read from. If it was changed, a peer may have a copy, which
+        then takes its place; until then the file may come back.
+
+        Raises:
+            DomainError: it was changed, and nobody is there to ask.
+        """
+        lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
+        if lost is not None and reads_again:
+            await readopt(self._env.store, (held.rowid,))
+            lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
+        if lost is not None and not self._online():
+            raise _unreachable(lost)
+        return lost
+
+    async def _let_go_of_spoiled(self, held: Held) -> bool:
+        """Drop the missing or damaged parts of a content, so that they are fetched again; whether there were
+        any."""
+        files = self._env.store.files
+        if not files.spoiled:
+            return False
+        return bool(await self._env.store.write(lambda db: let_go_of_spoiled(db, files, record=held.rowid)))
+
+    async def _item(self, ref: str) -> tuple[Held, Item, Payload]:
+        held = await self._env.store.read(lambda db: find_item(db, ref))
+        item = held.record.body
+        if not isinstance(item, Item) or item.payload is None:
+            raise DomainError(ErrorCode.NO_PAYLOAD, "this item has no content beyond its summary")
+        return held, item, item.payload
+
+    async def _chunks(
+        self, held: Held, payload: Payload, first: int, last: int, lost: OriginalChanged | None
+    ) -> AsyncGenerator[bytes, None]:
+        """Read the plaintext chunk by chunk; wait for those that are being fetched."""
+        files = self._env.store.files
+        step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
+        begin, end = first // step, max(first // step + 1, -(-last // step))
+        ahead = ReadAhead(self._env.store)
+        author_lacks = False
+        let_go = set[Cid]()
+        try:
+            walk = PayloadWalk(payload, first=begin * BLOCK_BYTES, last=end * BLOCK_BYTES)
+            while walk.wanted is not None:
+                async with self._fetcher.following(held) as fetching:
+                    async for number, block in self._blocks(walk, ahead, fetching):
+                        text = block
+                        if payload.key is not None:
+                            text = await asyncio.to_thread(opened, payload, number, block)
+                        yield text[max(0, first - number * step) : last - number * step]
+                    if walk.wanted is not None and fetching is not None and fetching.is_over:
+                        fetching.result()
+                        author_lacks = fetching.download.author_lacks and held.record.author in self._online()
+                if walk.wanted is not None:
+                    # Once each: a disk may spoil whatever is written to it.
+                    if walk.wanted.cid in let_go or not await self._let_go_of_spoiled(held):
+                        spoiled = walk.wanted.cid in files.spoiled
+                        if author_lacks and lost is None and not spoiled:
+                            raise await self._changed_by_author(held)
+                        raise _unreachable(lost, spoiled=spoiled)
+                    let_go.add(walk.wanted.cid)
+        except OriginalChanged as error:
+            raise DomainError("original-changed", str(error), _PUT_BACK) from error
+        except BadManifest as error:
+            raise DomainError(
+                ErrorCode.UNREACHABLE, "the content does not match its author's description"
+            ) from error
+        finally:
+            ahead.close()
+
+    async def _changed_by_author(self, held: Held) -> DomainError:
+        """Word the error for a content that its connected author no longer has."""
+        now = await self._env.store.read(lambda db: get(db, held.record.id))
+        return DomainError(
+            ErrorCode.UNREACHABLE,
+            "its author has changed or removed the file, and no connected peer has the original",
+            "ask the author to publish it again"
+            if now is None or now.head
+            else Notice(
+                "there is a newer version",
+                NextStep(Step.GET_CONTENT, {"item": cid_text(held.record.item_id)}),
+            ),
+        )
+
+    async def _blocks(
+        self, walk: PayloadWalk, ahead: ReadAhead, fetching: SharedDownload | None
+    ) -> AsyncGenerator[tuple[int, bytes], None]:
+        """Read the chunks of a walk with their numbers, up to one that is missing and does not arrive."""
+        while (wanted := walk.wanted) is not None:
+            over = fetching is None or fetching.is_over
+            count = 0 if fetching is None else fetching.download.changes.count
+            try:
+                block = await ahead.block(wanted.cid)
+            except OriginalChanged:
+                if fetching is None:
+                    raise
+                block = None
+            if block is None:
+                if fetching is None or over:
+                    return
+                fetching.download.read_at(wanted.offset)
+                await fetching.changed(count)
+                continue
+            check_length(wanted, len(block))
+            if wanted.level:
+                walk.chunks_below(block)
+                continue
+            walk.pass_over()
+            if (following := walk.wanted) is not None and following.level == 0:
+                ahead.begin(following.cid)
+            yield wanted.offset // BLOCK_BYTES, block
+
+
+def _unreachable(lost: OriginalChanged | None, *, spoiled: bool = False) -> DomainError:
+    if spoiled:
+        problem = "this disk has damaged a part of the content, and no connected peer has it"
+        return DomainError(ErrorCode.UNREACHABLE, problem, "try again when a peer that has it is connected")
+    if lost is not None:
+        problem = f"{lost}, and no connected peer has the original"
+        return DomainError("original-changed", problem, _PUT_BACK)
+    return DomainError(
+        ErrorCode.UNREACHABLE,
+        "no connected peer has the content",
+        Notice("try again when its author is connected", NextStep(Step.LIST_PEERS)),
+    )
+
+
+async def _with(begin: bytes, chunks: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+    try:
+        yield begin
+        async for chunk in chunks:
+            yield chunk
+    finally:
+        await chunks.aclose()
+
+
+async def _at_most(change: Awaitable[None], seconds: float) -> None:
+    try:
+        async with asyncio.timeout(max(0.0, seconds)):
+            await change
+    except TimeoutError:
+        return

@@ -1,0 +1,90 @@
+"""Files that pkn wrote from sealed items. They get no more readers by lying in a shared folder."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from hashlib import blake2b
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import name_in
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.library.contents.fingerprints import Fingerprints, fingerprint
+from pknd.library.contents.media_texts import opened
+from pknd.social.trust.audiences import at_most, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.storage.backup.envelope import MAGIC
+from pknd.storage.store.settings import get_setting, put_setting, settings_below
+from pknd.storage.store.sources.source_files import Source, audience_of_source
+from pknd.storage.store.store import Store
+
+_SAVED = "saved-content:"
+_HEAD_BYTES = 4096
+_BUNDLE = b"\xa2\x65roots"
+"""The header of a CAR file, after one byte of length."""
+
+
+def allowed_by(record: Record, me: AuthorId) -> str:
+    """Find the audience that the user can give a content without showing it to further people."""
+    audience = record.audience or PUBLIC
+    return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
+
+
+async def note_saved(
+    store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
+) -> None:
+    """Remember a content that leaves the store for a file, by its beginning and its size."""
+    if audience == PUBLIC or not size:
+        return
+    key = _SAVED + _digest(begin, size) + item.hex()
+
+    def write(db: sqlite3.Connection) -> None:
+        text = begin.decode("utf-8", "ignore") if is_text else ""
+        put_setting(db, key, json.dumps([audience, item.hex(), fingerprint(text).hex()]).encode())
+
+    try:
+        if await store.read(lambda db: get_setting(db, key)) is None:
+            await store.write(write)
+    except DomainError as error:
+        # A full or damaged store must still give its contents out.
+        log.event("content.saved_unnoted", LogLevel.WARNING, error=str(error))
+
+
+class SavedFiles:
+    """Index of the contents that were saved."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._exact: dict[str, list[tuple[str, Cid]]] = {}
+        texts = []
+        for key, value in settings_below(db, _SAVED):
+            audience, item, packed = json.loads(value)
+            origin = audience, Cid(bytes.fromhex(item))
+            self._exact.setdefault(key.removesuffix(item), []).append(origin)
+            texts.append((bytes.fromhex(packed), origin))
+        self._texts = Fingerprints(texts)
+
+    def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
+        """Find the audience of the items that a file was written from; None for other files. Blocking."""
+        if captured.text is not None and not self._exact:
+            return None
+        try:
+            with opened(captured) as (read, size):
+                head = read(0, _HEAD_BYTES)
+        except OSError:
+            return PRIVATE
+        origins = self._exact.get(_digest(head, size)) or self._texts.matching(captured.text)
+        if not origins and not head.startswith(MAGIC) and not head.startswith(_BUNDLE, 1):
+            return None
+        most = at_most(PUBLIC, [audience for audience, _ in origins])
+        if source is None:
+            return most
+        is_original = any(item == source.item for _, item in origins)
+        return None if is_original or widens(most, audience_of_source(db, source) or PRIVATE) else most
+
+
+def _digest(begin: bytes, size: int) -> str:
+    return blake2b(b"%d " % size + begin[:_HEAD_BYTES], digest_size=16).hexdigest()

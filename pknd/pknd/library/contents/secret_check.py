@@ -1,0 +1,37 @@
+"""Refusal to share a text or a file that holds keys or passwords."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.secrets.contents import secret_content
+from pknd.formats.capture.secrets.files import secret_file
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+
+
+def check_secret(path: str | None, text: str | None, audience: str) -> None:
+    """Refuse a file or a text that holds keys or passwords, unless it is private; blocking.
+
+    Raises:
+        DomainError: others would get it.
+    """
+    if audience == PRIVATE:
+        return
+    found, name = None, "the text"
+    if path is not None:
+        name = shown(Path(path))
+        found = secret_file(path, Path(path).name)
+    elif text is not None:
+        data = text.encode("utf-8", "replace")
+        found = secret_content("text.md", data, lambda: data)
+    if found is not None:
+        readers = "everybody" if audience == PUBLIC else "the people you trust"
+        raise DomainError(
+            ErrorCode.CONFIDENTIAL,
+            f"{name} holds {found}, and {readers} could read it",
+            NextStep(Step.PUBLISH_ANYWAY),
+        )

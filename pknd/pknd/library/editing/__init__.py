@@ -1,0 +1,1 @@
+"""Changes of an item's text: edits, merges, suggestions, cuttings and folders."""

@@ -1,0 +1,225 @@
+"""The owner's decisions on suggestions, and friends' edits of a page, which need none."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.control.comments import Comment as CommentShape
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.control.pages import Merged, MergeRequest
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.circles import circle_of_one
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
+from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts, merge_values
+from pkn_protocol.text.patches import patched
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
+from pknd.library.contents.hidden_comments import with_earlier_comments
+from pknd.library.editing.item_service import ItemService
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import current_version, find_record
+from pknd.library.versions.editors import accepting_device
+from pknd.library.versions.joined import Joined
+from pknd.library.versions.joined_text import fetch_current, fetch_joined
+from pknd.library.versions.successors import is_own
+from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
+from pknd.library.versions.texts import check_marks, compared
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.remarks import remarks_on
+
+_FETCH_SECONDS = 10.0
+_CATCH_UP_SECONDS = 30
+_RETRY_SECONDS = 60.0
+"""No record tells that a friend who has the files of an edit is online again."""
+
+
+class Accepting:
+    """Decisions on suggestions. `run` takes friends' edits into the pages that name this device."""
+
+    def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._deciding = asyncio.Lock()
+        self._woken = Wakeup()
+        self._woken.set()
+        self._seen: dict[Cid, tuple[int, int]] = {}
+        """For each page, the count and the last row of its records when it was looked at."""
+
+    async def accept(
+        self, ref: str, request: MergeRequest, *, timeout_s: float, waits: bool = False
+    ) -> Merged:
+        """Publish a suggestion as the next version; while it conflicts with later edits nothing is written.
+
+        A text that was merged by hand comes with the versions that it was made from, in `others`.
+        `waits`: nobody decides, so refuse it while an item that it shows is missing, or its title conflicts.
+        """
+        store = self._env.store
+        async with self._deciding:
+            one, _ = await store.read(partial(self._undecided, ref=ref))
+            item = one.record.item_id
+            named = await store.read(lambda db: [find_record(db, other) for other in request.others])
+            if any(held.record.item_id != item or not held.record.is_item for held in named):
+                raise DomainError(ErrorCode.CONFLICT, "a suggestion is merged by itself", "name it alone")
+            contents = self._items.contents
+            now = await (
+                fetch_joined(store, contents, named, timeout_s)
+                if named
+                else fetch_current(store, contents, item, timeout_s)
+            )
+            if now is None:
+                raise DomainError(ErrorCode.UNREACHABLE, "the item has no text on this machine")
+            merged = (
+                cid_text(one.record.id),
+                *(cid_text(cid) + (FIRST_VERSION if cid == item else "") for cid in now.ids),
+            )
+            if (text := request.text) is None:
+                then = await self._base(one, now, timeout_s)
+                if waits and merge_values(then.title, [now.title, one.patch.title or then.title])[1]:
+                    raise DomainError(ErrorCode.CONFLICT, "the text has got another title meanwhile")
+                found = await _applied(one, then, now)
+                if found.conflicts:
+                    return Merged(cid_text(item), merged, found.conflicts, found.text)
+                text = found.text
+            else:
+                check_marks(text, [now.text])
+            published = await self._publish(one, now, text, request.title, waits=waits)
+            await self._reply(
+                one, now.versions[0], ACCEPTED, () if published.unchanged else (parse_cid(published.id),)
+            )
+            return Merged(cid_text(item), merged, published=published, accepted=True)
+
+    async def decline(self, ref: str) -> CommentShape:
+        """Tell the readers that a suggestion is not taken. The owner can still accept it later."""
+        async with self._deciding:
+            one, head = await self._env.store.read(partial(self._undecided, ref=ref))
+            if one.state == OPEN:
+                await self._reply(one, head, DECLINED, ())
+        return await self._items.comment(ref)
+
+    def arrived(self, records: Sequence[Record]) -> None:
+        """Look for edits, unless only items of others have come that are no files of an edit."""
+        me = self._env.keys.author
+        if any(not one.is_item or one.author == me or one.audience == circle_of_one(me) for one in records):
+            self.look_for_work()
+
+    def look_for_work(self) -> None:
+        self._woken.set()
+
+    async def run(self, catching_up: Callable[[], bool]) -> None:
+        """Accept friends' edits that fit. The others wait for the owner, as suggestions."""
+        store, is_waiting = self._env.store, False
+        while True:
+            await self._woken.wait(_RETRY_SECONDS if is_waiting else None)
+            await store.pause.wait()
+            # After a restore, the decision on an edit can come later than the edit.
+            for _ in range(_CATCH_UP_SECONDS):
+                if not catching_up():
+                    break
+                await asyncio.sleep(1)
+            seen, due = await store.read(self._due)
+            for record in due:
+                ref = cid_text(record.id)
+                try:
+                    await self.accept(ref, MergeRequest(), timeout_s=_FETCH_SECONDS, waits=True)
+                except DomainError as error:
+                    if error.code == ErrorCode.UNREACHABLE:
+                        seen.pop(record.item_id, None)
+                    else:
+                        log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
+            self._seen, is_waiting = seen, any(record.item_id not in seen for record in due)
+
+    def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
+        keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)
+        rows = db.execute(
+            "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
+            " SELECT item FROM record WHERE kind = 'comment' AND audience = ?"
+            " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
+            ") GROUP BY item HAVING max(kind = 'page')",
+            (self._env.now() + MOST_AHEAD_MS, circle_of_one(keys.author)),
+        )
+        seen = {Cid(item): (count, last) for item, count, last in rows}
+        due = [
+            one.record
+            for item in seen
+            if seen[item] != self._seen.get(item)
+            and (head := current_version(db, item)) is not None
+            and accepting_device(db, head) == keys.device.hex()
+            for one in suggestions_among(db, remarks_on(db, item, now=self._env.now()).comments)
+            if one.patch.is_edit and one.state == OPEN and one.record.author in friends
+        ]
+        return seen, due
+
+    def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
+        """Find a suggestion that the user can accept, and the current version of its item."""
+        held = find_record(db, ref)
+        found, head = suggestions_among(db, [held]), current_version(db, held.record.item_id)
+        if not found or head is None:
+            step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
+            raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
+        if not is_own(db, head, self._env.keys.author):
+            raise DomainError(ErrorCode.NOT_YOURS, "only the author of the text decides on a suggestion")
+        if found[0].state == ACCEPTED:
+            raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
+        return found[0], head
+
+    async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
+        """Read the text that a suggestion was made from. The current one stands in for a missing one."""
+        store = self._env.store
+        found = await store.read(partial(versions, item=one.record.item_id))
+        bases = [held for held in found if held.record.id in one.base]
+        sent = await store.read(partial(edits_by, item=one.record.item_id, author=one.record.author))
+        earlier = [sent[cid] for cid in one.base if cid in sent]
+        if len(bases) + len(earlier) == len(one.base) and (
+            read := await fetch_joined(store, self._items.contents, bases, timeout_s)
+        ):
+            return await asyncio.to_thread(with_edits, read, earlier) or now
+        return now
+
+    async def _publish(
+        self, one: Suggested, now: Joined, text: str, title: str | None, *, waits: bool
+    ) -> Published:
+        store, me, patch = self._env.store, self._env.keys.author, one.patch
+        title = title or patch.title or now.title
+        tags = merge_tags(patch.tags_removed, [now.tags, patch.tags_added])
+        if (text, title, tags) == (now.text, now.title, now.tags):
+            return await self._items.told(now.versions[0].record, (), unchanged=True)
+        whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
+        change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
+        sent = await self._items.attaching.from_friend(one, now.text, change, waits=waits)
+        published = await self._items.edit(cid_text(one.record.item_id), sent.request, is_suggested=True)
+        await sent.publish_files()
+        return replace(published, warnings=(*sent.notes, *published.warnings))
+
+    async def _reply(self, one: Suggested, head: Held, mark: str, version: tuple[Cid, ...]) -> None:
+        await self._publisher.write_record(
+            "comment",
+            Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark),
+            audience=head.record.audience or PUBLIC,
+            item=head.record.item_id,
+        )
+
+
+async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
+    """Merge a suggestion with the edits since `then`."""
+    wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
+    if wanted is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "the suggestion changes lines that the text no longer has",
+            "edit the text yourself, and decline the suggestion",
+        )
+    return await compared(partial(merge_texts, then.text, now.text, wanted, ("now", "suggested")))

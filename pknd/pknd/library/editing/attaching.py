@@ -1,0 +1,217 @@
+"""Files that come with a text: from the page's form, from the user's disk, or with a friend's change."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from itertools import chain
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from urllib.parse import unquote
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import MOST_COPIED_BYTES, EditRequest, PublishRequest
+from pkn_protocol.records.circles import circle_of_one
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.base.services import Upload
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.contents.reader import ContentReader
+from pknd.library.links.targets import local_hrefs, named_item
+from pknd.library.publishing.attachments import MARKUP
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
+from pknd.library.publishing.web_pages import WebPage
+from pknd.library.references import find_item
+from pknd.library.remarks.service import audience_of_remark
+from pknd.library.sources.publish import Unchanged, prepare
+from pknd.library.versions.joined import join, joined_heads
+from pknd.library.versions.suggestions import Suggested
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.places import ATTACHED
+from pknd.storage.store.sources.source_files import source_at
+
+_FETCH_SECONDS = 30.0
+_FILES_FOLLOW_MS = 30_000
+"""Files are sent after their text. A link that leads nowhere for longer is taken for none of them."""
+_FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
+
+
+@value_class
+class WithFiles:
+    """An edit whose text names new files by their ids. They are stored once the edit is accepted."""
+
+    request: EditRequest
+    uploads: tuple[Upload, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    async def publish_files(self) -> None:
+        for upload in self.uploads:
+            await upload.publish()
+
+
+class Attaching:
+    """Maker of attachments."""
+
+    def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
+        self._store = env.store
+        self._now = env.now
+        self._publisher = publisher
+        self._contents = contents
+
+    async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
+        """Sign a copy of a file, for the audience of the request or else of an item; nothing is stored yet.
+
+        Where only an item's author knows its readers, the file goes to the author, as a comment does.
+        """
+        publisher, view = self._publisher, self._publisher.people
+        if request.audience is None and item is not None:
+            audience = await self._store.read(lambda db: audience_of_remark(db, find_item(db, item), view))
+        else:
+            audience = find_audience(view, request.audience or PRIVATE)
+        request = replace(request, audience=audience, copy=True)
+        ready = await asyncio.to_thread(
+            prepare, self._store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
+        )
+        if isinstance(ready, Unchanged):
+            raise TypeError("a copy is always a new item")
+        draft, made = ready[0].draft, ready[1]
+        if made is None:
+            epochs = {draft.audience: await publisher.epoch(draft.audience)}
+            [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
+        return Upload(cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]))
+
+    async def from_disk(self, held: Held, request: EditRequest) -> WithFiles:
+        """Attach the files in `request.files_in` that the new text shows."""
+        folder, text, body = request.files_in, request.text, held.record.body
+        request = replace(request, files_in=None)
+        if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
+            return WithFiles(request)
+        if request.path is not None:
+            read = await asyncio.to_thread(capture_file, Path(request.path))
+            text = (
+                read.data.decode(errors="replace") if read.data and read.media_type == "text/markdown" else ""
+            )
+        if not (files := await asyncio.to_thread(lambda: dict(_files_shown(text or "", Path(folder))))):
+            return WithFiles(request)
+        # A colleague could write the path of any file into a page. So only the user's new links count.
+        await self._contents.need(held, _FETCH_SECONDS)
+        old = await self._store.read(partial(self._names_before, held=held))
+        if old is None:
+            return WithFiles(request, notes=("no file is attached: the current text is too long or missing",))
+        items, uploads, notes = {}, [], []
+        for name, path in files.items():
+            if name in old:
+                continue
+            if path is None:
+                notes.append(f'"{name}" is not attached: there is no such file in {folder}')
+            elif source := await self._store.read(partial(source_at, path=path)):
+                items[name] = cid_text(source.item)
+            else:
+                upload = await self.upload(PublishRequest(path=str(path)), cid_text(held.record.id))
+                same = await self._store.read(partial(self._same, held=held, path=path, size=upload.size))
+                items[name] = same or upload.item
+                if same is None:
+                    uploads.append(upload)
+                    notes.append(f'"{name}" is attached, for the same readers')
+        if items:
+            request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
+        return WithFiles(request, tuple(uploads), tuple(notes))
+
+    async def from_friend(
+        self, suggested: Suggested, before: str, request: EditRequest, *, waits: bool
+    ) -> WithFiles:
+        """Copy the files that a friend sent to the author alone, so that all readers get them.
+
+        Raises:
+            DomainError: a file has not arrived, or they are too large together.
+        """
+        text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
+        if (suggestion := suggested.record).audience != only_me:
+            return WithFiles(request)
+        named, shown = await asyncio.to_thread(lambda: (names_in(text), embedded_names(text)))
+        came = await self._store.read(partial(get, cid=suggestion.id))
+        is_fresh = came is not None and abs(self._now() - came.received) < _FILES_FOLLOW_MS
+        files: dict[str, Record] = {}
+        notes: tuple[str, ...] = ()
+        for name in named:
+            if name not in suggested.patch.diff or name in before or (cid := named_item(name)) is None:
+                continue
+            if (held := await self._store.read(partial(get, cid=cid))) is not None:
+                file = held.record
+                if (file.author, file.audience) == (suggestion.author, only_me) and ATTACHED in file.extra:
+                    files[name] = file
+            elif name in shown or (waits and is_fresh):
+                if waits:
+                    raise DomainError(ErrorCode.UNREACHABLE, "a file of this change has not arrived")
+                notes = ("it shows an item that you do not have, so other readers may miss it too",)
+        sizes = {file.id: _size(file) for file in files.values()}
+        # All copies are in memory until the text is written.
+        if sum(sizes.values()) > _FRIENDS_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_LARGE,
+                "the files of this change are too large together",
+                "ask for fewer at once",
+            )
+        uploads = {cid: await self._copy(cid_text(cid), cid_text(suggestion.item_id)) for cid in sizes}
+        text = await asyncio.to_thread(
+            with_ids, text, {name: uploads[one.id].item for name, one in files.items()}
+        )
+        return WithFiles(replace(request, text=text), tuple(uploads.values()), notes)
+
+    async def _copy(self, file: str, item: str) -> Upload:
+        content = await self._contents.payload(file, timeout_s=_FETCH_SECONDS)
+        with TemporaryDirectory(prefix="pkn-upload-") as folder:
+            path = Path(folder, name_on_disk(content.name or ""))
+            await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
+            return await self.upload(PublishRequest(path=str(path), widen=True), item)
+
+    def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
+        """Collect the files that any version names; None if the edited one cannot be read."""
+        files = self._store.files
+        if join(db, files, [held]) is None:
+            return None
+        texts = chain(
+            [joined_heads(db, files, held)],
+            (join(db, files, [one]) for one in versions(db, held.record.item_id)),
+        )
+        return {name for one in texts if one is not None for name in names_in(one.text)}
+
+    def _same(self, db: sqlite3.Connection, held: Held, path: Path, size: int) -> str | None:
+        """Find the attachment that an earlier edit made of a file that has not changed since."""
+        status, me = path.stat(), self._publisher.people.me
+        changed = max(status.st_mtime, status.st_ctime) * 1000
+        for file in (one.record for cid in linked_ids(db, held.record) if (one := get(db, cid))):
+            name = file.body.name if isinstance(file.body, Item) else None
+            if (file.author, name, _size(file)) == (me, path.name, size) and changed < file.time:
+                return cid_text(file.id)
+        return None
+
+
+def _files_shown(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
+    """Yield the names of files that a text shows, each with its path unless it is missing."""
+    for name in local_hrefs(embedded_names(without_comments(text))):
+        # On Windows, a look at \\host\share would call that host.
+        is_remote = unquote(name).replace("\\", "/").startswith("//")
+        if is_remote or name.lower().endswith(MARKUP) or not Path(name).suffix[1:].isalnum():
+            continue
+        found = None
+        with suppress(OSError, ValueError, RuntimeError):
+            paths = (folder / Path(one).expanduser() for one in (name, unquote(name)))
+            found = next((path.resolve() for path in paths if path.is_file()), None)
+        yield name, found
+
+
+def _size(file: Record) -> int:
+    return file.body.payload.size if isinstance(file.body, Item) and file.body.payload else 0

@@ -1,0 +1,101 @@
+"""Cuttings: an own item made of a part of another one, which names where it comes from."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.pages import CutRequest
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.publishing.publisher import Draft
+from pknd.library.sources.publish import title_from
+from pknd.social.trust.audiences import audience_of, check_widening, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held
+
+_CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
+"""A cutting of anything else is a note."""
+_WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
+"""Its `cut` has no --yes."""
+
+
+def capture_cutting(held: Held, request: CutRequest) -> Captured:
+    """Read the text of a cutting; blocking.
+
+    Raises:
+        DomainError: the item or the file is no text, or nothing is in it.
+    """
+    item = held.record.body
+    if not isinstance(item, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name an item")
+    if request.path is not None:
+        captured = capture_file(Path(request.path))
+    else:
+        captured = capture_markdown(request.text or "", fallback_title=item.title)
+    if captured.text is None:
+        raise DomainError(ErrorCode.NOT_CAPTURED, f"{captured.name} is not a text", "a cutting is a text")
+    if not captured.text.strip():
+        raise DomainError(ErrorCode.NOT_CAPTURED, "the cutting is empty", "leave in it what you want to keep")
+    kind = ItemKind(held.record.kind)
+    return replace(
+        captured,
+        kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
+        title=request.title or captured.stated_title or captured.heading or "",
+        name=None,
+        lang=captured.lang or item.lang,
+    )
+
+
+def cutting_draft(
+    db: sqlite3.Connection,
+    held: Held,
+    captured: Captured,
+    request: CutRequest,
+    *,
+    people: PeopleView,
+    default: str,
+) -> tuple[Draft, tuple[str, ...]]:
+    """The item to write, and what to tell of its readers.
+
+    Raises:
+        DomainError: it would show somebody's words to more people than their author did, or needs a yes.
+    """
+    audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
+    was, item = held.record.audience or PUBLIC, held.record.body
+    check_widening(people, "this text", was, audience, confirmed=request.widen, or_else=_WITHOUT_YES)
+    if isinstance(item, Item) and not widens(was, audience, people):
+        captured = replace(captured, title=captured.title or item.title, tags=captured.tags or item.tags)
+    else:
+        # The yes is for the part that the user chose, not for the item's title and tags.
+        captured = replace(captured, title=captured.title or title_from(captured.text or ""))
+    origin = held.record.item_id
+    path = None if request.path is None else Path(request.path)
+    return Draft(captured, audience, links=(origin,), written_at=path, derived_from=held.record.id), notes
+
+
+def _readers(
+    held: Held, captured: Captured, asked: str | None, *, me: AuthorId, default: str
+) -> tuple[str, tuple[str, ...]]:
+    record, was = held.record, held.record.audience or PUBLIC
+    if was == PUBLIC:
+        return audience_of(asked, captured.audience, default), ()
+    # The words of an own cutting may be another's.
+    is_own = record.author == me and isinstance(record.body, Item) and record.body.derived_from is None
+    most = was if record.author == me else PRIVATE
+    audience = audience_of(asked, captured.audience, most)
+    if not is_own and widens(most, audience):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"the item is not public, and a {audience} cutting would show its author's words to others",
+            f"a {most} cutting is possible",
+        )
+    note = "the item is not public, so the cutting is private: its author chose who reads these words"
+    return audience, (note,) if most == PRIVATE and record.author != me else ()

@@ -1,0 +1,144 @@
+"""Edits of items: the next version has new content or fields, and keeps the rest."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.search.believed import is_text
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.markdown import capture_markdown, heading_of
+from pknd.formats.capture.notes.texts import capture_page
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.html import title_and_text
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.contents.hidden_comments import own_text
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.sources.publish import given_language
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.store import Store
+
+
+def edited(store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView) -> Captured:
+    """Draft the next version; blocking, for a thread.
+
+    Raises:
+        DomainError: a file cannot be captured, or the item cannot become that.
+    """
+    written = request.path is not None or request.text is not None
+    was = held.record.audience or PUBLIC
+    captured = (
+        with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
+    )
+    if captured.audience not in (None, was):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "an edit cannot change the audience of an item",
+            NextStep(Step.CHANGE_READERS, {"item": cid_text(held.record.item_id)}),
+        )
+    was_text = item.payload is None or is_text(item.payload)
+    if was_text and captured.text is None and request.kind is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{item.title!r} is a text, and {captured.name or 'the file'} is {captured.media_type}",
+            Notice(
+                "publish the file as a new item",
+                NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
+            ),
+        )
+    return replace(
+        captured,
+        title=request.title or (_title(store, item, captured) if written else item.title),
+        # A draft from anywhere may become the next version; what it was called is nobody's business.
+        name=item.name,
+        tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
+        lang=given_language(request.lang) or captured.lang or item.lang,
+        url=captured.url or item.url,
+        dated=held.record.dated if captured.dated is None else captured.dated,
+    )
+
+
+def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
+    """Return the links that an edited item keeps beside those of its text."""
+    return item.links if request.path is None and request.text is None else origin_of(item)
+
+
+def origin_of(item: Item) -> tuple[Cid, ...]:
+    """Return the item that a cutting was made of, which is the first of its links."""
+    return () if item.derived_from is None else item.links[:1]
+
+
+def _written(item: Item, request: EditRequest) -> Captured:
+    if request.path is not None:
+        return capture_file(Path(request.path))
+    if item.payload is not None and item.payload.type == "text/html":
+        return capture_page(request.text or "", name=item.name or item.title)
+    captured = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
+    if item.payload is not None and item.payload.type == "text/plain":
+        # Which has no headings.
+        return replace(captured, media_type="text/plain", heading=None)
+    return captured
+
+
+def _title(store: Store, item: Item, captured: Captured) -> str:
+    """Choose the title: the one that a new text states, its heading if the old title was one, else the old
+    title."""
+    if captured.stated_title:
+        return captured.stated_title
+    if captured.heading and _is_headed(store, item):
+        return captured.heading
+    return item.title
+
+
+def _is_headed(store: Store, item: Item) -> bool:
+    """Tell whether the heading of the text is the title."""
+    payload, files = item.payload, store.files
+    if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
+        return False
+    try:
+        data = store.read_now(lambda db: read_whole(db, files, payload))
+    except (LookupError, OriginalChanged, BadManifest, BadChunk):
+        return False
+    text = data.decode("utf-8", errors="replace")
+    heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(without_comments(text))
+    return bool(item.title) and clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title
+
+
+def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
+    """Keep the content, for an edit of title or tags alone."""
+    payload, files = item.payload, store.files
+    if payload is not None and not is_text(payload):
+        # It may be a film: the next version has the same blocks.
+        return Captured(
+            ItemKind(held.record.kind), item.title, payload.type, size=payload.size, name=item.name
+        )
+    data = b"" if payload is None else store.read_now(lambda db: read_whole(db, files, payload))
+    media_type = payload.type if payload is not None else "text/plain"
+    shared = data.decode("utf-8", errors="replace")
+    text = store.read_now(lambda db: own_text(db, files, held, shared, me))
+    data = data if text == shared else text.encode()
+    return Captured(
+        kind=ItemKind(held.record.kind),
+        title=item.title,
+        media_type=media_type,
+        text=text,
+        data=data if payload is not None else None,
+        size=len(data),
+        name=item.name,
+        links=links_of(without_comments(text, media_type)),
+    )

@@ -1,0 +1,61 @@
+"""The merge of a file's new version with the edits that people made to its item.
+
+The file's own text stays a version, because it is the base for the file's next change.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.text.merge import merge_cleanly, merge_values
+from pknd.base.errors import DomainError
+from pknd.library.editing.merge import merged_draft, plan_merge
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.versions.joined import Joined, heads_beside, join
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held, get, notices_before
+from pknd.storage.store.records.moves import is_notice
+
+_MERGED = "merged with edits that are not in the file"
+
+
+async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
+    """Publish the merge, so that earlier programs show both changes too. Return what to tell the user."""
+    files, me = env.store.files, env.keys.author
+
+    def plan(db: sqlite3.Connection) -> Draft | Notice | None:
+        held = get(db, version)
+        if held is None or not (heads := heads_beside(db, held)):
+            return None
+        item = cid_text(held.record.item_id)
+        if (joined := join(db, files, heads) or _across_move(db, files, held, heads)) is None:
+            step = NextStep(Step.MERGE_VERSIONS, {"item": item})
+            return Notice("its change could not be merged with an edit, so both versions are current", step)
+        merging = plan_merge(db, item, [cid_text(cid) for cid in joined.ids], me)
+        return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
+
+    try:
+        if not isinstance(planned := await env.store.read(plan), Draft):
+            return planned
+        await publisher.publish([replace(planned, is_by_others=True)])
+    except DomainError as error:
+        return f"its merge with an edit was not published: {error.message}"
+    return _MERGED
+
+
+def _across_move(db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]) -> Joined | None:
+    """Merge over a base that stayed with the earlier item. Readers lack it, so only the owner can."""
+    earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
+    came = next((get(db, cid) for cid in new.record.replaces), None)
+    if came is None or came.record.item_id not in earlier or is_notice(came.record):
+        return None
+    others = [one for one in heads if one.record.id != new.record.id]
+    base, edits, file = (join(db, files, part) for part in ([came], others, [new]))
+    if not (base and edits and file) or (text := merge_cleanly(base.text, edits.text, file.text)) is None:
+        return None
+    title = merge_values(base.title, [edits.title, file.title])[0]
+    return replace(file, versions=(new, *edits.versions), text=text, title=title)

@@ -1,0 +1,26 @@
+"""Interface of the item service, for the packages below it that write through it."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+from typing import Protocol
+
+from pkn_protocol.control.items import Comment, EditRequest, Published
+from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.records.model import Record
+from pknd.library.contents.reader import ContentReader
+from pknd.library.editing.attaching import Attaching
+from pknd.library.publishing.publisher import Draft
+
+
+class ItemService(Protocol):
+    """Implemented by `Items` in `library/items.py`."""
+
+    contents: ContentReader
+    attaching: Attaching
+
+    async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published: ...
+    async def comment(self, ref: str) -> Comment: ...
+    async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published: ...
+    def note_on_place(self, draft: Draft) -> tuple[str, ...]: ...
+    def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]: ...

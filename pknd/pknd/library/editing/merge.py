@@ -1,0 +1,183 @@
+"""The version that takes the place of several: which ones it merges, and what becomes of their fields."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.text.merge import merge_tags, merge_values
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.notes.markdown import heading_of
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.editing.edit import origin_of
+from pknd.library.publishing.publisher import Draft
+from pknd.library.references import find_item, version_numbers
+from pknd.library.versions.joined import common_base
+from pknd.library.versions.successors import check_may_continue, kind_after, replaced_by
+from pknd.social.trust.audiences import widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.storage.store.records.lookup import Held, versions
+
+_MARKDOWN = "text/markdown"
+
+
+@value_class
+class Merging:
+    """Versions to merge into one of the item of `held`.
+
+    `own` are that item's; `others` those of cuttings of it, or of the item that it was cut from. `found` are
+    all versions of the item, `known` those of the others too. `numbers` are those that `pkn history` shows.
+    """
+
+    held: Held
+    own: tuple[Held, ...]
+    others: tuple[Held, ...]
+    found: tuple[Held, ...]
+    known: tuple[Held, ...]
+    ancestry: Ancestry[Cid]
+    numbers: dict[Cid, int]
+
+    @property
+    def versions(self) -> tuple[Held, ...]:
+        return (*self.own, *self.others)
+
+    def cut_from(self, held: Held) -> Cid | None:
+        """The version that one of `others` was cut from; None for the item that this one was cut from."""
+        item, other = self.held.record.body, held.record.body
+        if not (isinstance(item, Item) and isinstance(other, Item)):
+            return None
+        return None if origin_of(item) == (held.record.item_id,) else other.derived_from
+
+    @property
+    def audience(self) -> str:
+        return self.held.record.audience or PUBLIC
+
+
+def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: AuthorId) -> Merging:
+    """Find the versions that a request means.
+
+    Raises:
+        DomainError: the user may not continue the item, there is nothing to merge, or it is unrelated.
+    """
+    held = find_item(db, ref)
+    check_may_continue(db, held, me)
+    item = held.record.item_id
+    found = versions(db, item)
+    named = {one.record.id: one for one in (find_item(db, other) for other in others)}
+    if not others:
+        named = {one.record.id: one for one in found if one.head}
+    elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
+        named = {held.record.id: held, **named}
+    foreign = [one for one in named.values() if one.record.item_id != item]
+    related = [*found, *(one for other in foreign for one in versions(db, other.record.item_id))]
+    ancestry = Ancestry({one.record.id: _written_from(one) for one in related})
+    for one in foreign:
+        _check_related(held, one, ancestry)
+        _check_readers(held, one, me)
+    own = [one for one in named.values() if one.record.item_id == item]
+    old = ancestry.upto(before for one in own for before in _written_from(one))
+    merged = [one for cid, one in named.items() if cid not in old]
+    # A single one that is not current comes from a stranger: merging it means to take it over.
+    if len(merged) == 1 and merged[0].head:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "there is nothing to merge: "
+            + ("the current version has all of it" if others else "the item has one current version"),
+            NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
+        )
+    return Merging(
+        held,
+        tuple(one for one in merged if one.record.item_id == item),
+        tuple(one for one in merged if one.record.item_id != item),
+        tuple(found),
+        tuple(related),
+        ancestry,
+        version_numbers(found, item),
+    )
+
+
+def merged_draft(
+    db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
+) -> tuple[Draft, tuple[str, ...]]:
+    """The next version with a merged text, and what to tell the user. `texts` has those of the versions."""
+    own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
+    bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
+    newest, record = bodies[-1], own[-1].record
+    base = common_base(db, merging.ancestry, own)
+    merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
+    notes: tuple[str, ...] = ()
+    if all(
+        heading_of(texts(one.record.id) or "") == body.title for one, body in zip(own, bodies, strict=True)
+    ):
+        merged_title, disputed = heading_of(without_comments(text)) or merged_title, False
+    if disputed and title is None:
+        titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
+        notes = (f"its versions had different titles ({titles}); it has the newest one",)
+    captured = Captured(
+        kind=kind_after(db, own[-1]),
+        title=title or merged_title,
+        media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
+        text=text,
+        data=text.encode("utf-8", "replace"),
+        size=len(text.encode("utf-8", "replace")),
+        name=newest.name,
+        tags=merge_tags(() if base is None else base.tags, [one.tags for one in bodies]),
+        lang=merge_values(None if base is None else base.lang, [one.lang for one in bodies])[0],
+        dated=record.dated,
+        url=newest.url,
+        links=links_of(without_comments(text)),
+    )
+    item = record.item_id
+    sources = tuple(one.record.item_id for one in merging.others)
+    links = (*origin_of(newest), *sources)
+    draft = Draft(
+        captured,
+        merging.audience,
+        item,
+        replaced_by(merging.found, [one.record.id for one in own]),
+        tuple(dict.fromkeys(links)),
+        derived_from=newest.derived_from,
+    )
+    return draft, notes
+
+
+def _written_from(held: Held) -> tuple[Cid, ...]:
+    body = held.record.body
+    origin = body.derived_from if isinstance(body, Item) else None
+    return held.record.replaces if origin is None else (*held.record.replaces, origin)
+
+
+def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
+    record, item = other.record, held.record.body
+    if isinstance(record.body, Item) and isinstance(item, Item):
+        shared = ancestry.common([held.record.id], [record.id])
+        is_cutting = origin_of(record.body) == (held.record.item_id,)
+        if shared or is_cutting or origin_of(item) == (record.item_id,):
+            return
+    raise DomainError(
+        ErrorCode.CONFLICT,
+        f"{getattr(record.body, 'title', record.kind)!r} is neither a version nor a cutting of this item",
+        "name a version of it, or a cutting",
+    )
+
+
+def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
+    """Refuse to show somebody's words to more people than their author did."""
+    audience = other.record.audience or PUBLIC
+    target = held.record.audience or PUBLIC
+    if audience == PUBLIC or target == PRIVATE:
+        return
+    if other.record.author != me or widens(audience, target):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{getattr(other.record.body, 'title', '')!r} is for fewer people than the item",
+            "ask its author to publish it" if other.record.author != me else "publish it for them first",
+        )

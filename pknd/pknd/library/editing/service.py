@@ -1,0 +1,208 @@
+"""Texts by several people, as the control API has them: merge, cut, and compare versions."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.control.comments import Comment
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Published
+from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.text.ancestry import MergedVersions, merge_versions
+from pkn_protocol.text.cuttings import has_lines, with_left_out
+from pkn_protocol.text.differences import unified_diff
+from pknd.base.errors import DomainError
+from pknd.library.contents.hidden_comments import with_earlier_comments
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.editing.accepting import Accepting
+from pknd.library.editing.cut import capture_cutting, cutting_draft
+from pknd.library.editing.item_service import ItemService
+from pknd.library.editing.merge import Merging, merged_draft, plan_merge
+from pknd.library.editing.old_versions import OldVersions
+from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.references import (
+    find_item,
+    find_record,
+    find_version,
+    version_before,
+    version_numbers,
+)
+from pknd.library.versions.history import version_of
+from pknd.library.versions.texts import MissingText, VersionTexts, check_marks, compared, known_text
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, versions
+
+
+class Editing:
+    """`items` has the contents, and says what was written."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        publisher: Publisher,
+        items: ItemService,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._people = people
+        self._config = config
+        self.old_versions = OldVersions(env, publisher, items)
+        self.accepting = Accepting(env, publisher, items)
+
+    async def decline(self, ref: str) -> Comment:
+        return await self.accepting.decline(ref)
+
+    async def drop_old(self, ref: str) -> Dropped:
+        return await self.old_versions.drop(ref)
+
+    async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
+        """Merge versions of an item; while there are conflicts nothing is written."""
+        me, store = self._env.keys.author, self._env.store
+        named = await store.read(
+            lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
+        )
+        comments = [one for one, record in named.items() if record.kind == "comment"]
+        if len({named[one].id for one in comments}) == 1 and named[comments[0]].item_id == named[ref].item_id:
+            rest = replace(request, others=tuple(one for one in request.others if one not in comments))
+            return await self.accepting.accept(comments[0], rest, timeout_s=timeout_s)
+        merging, texts, merged = await self._planned(ref, request.others, timeout_s)
+        item = cid_text(merging.held.record.item_id)
+        text = request.text
+        if text is None:
+            for one in merging.others:
+                await _add_left_out(texts, one, merging.cut_from(one))
+            found = await self._merged(merging, texts)
+            if found.merged.conflicts:
+                return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
+            text = found.merged.text
+        else:
+            await asyncio.to_thread(check_secret, None, text, merging.audience)
+            check_marks(text, [texts.known.get(one.record.id) or "" for one in merging.versions])
+        shared = text
+        written = await store.read(lambda db: with_earlier_comments(db, store.files, merging.own, shared, me))
+        draft, notes = await store.read(
+            lambda db: merged_draft(db, merging, written, request.title, texts.known.get)
+        )
+        [made] = await self._publisher.publish([draft])
+        return Merged(
+            item, merged, published=await self._items.told(made.record, (*notes_on(draft.captured), *notes))
+        )
+
+    async def conflicts(self, ref: str, *, timeout_s: float) -> Merged:
+        """Try to merge the current versions of an item, and write nothing."""
+        merging, texts, merged = await self._planned(ref, (), timeout_s)
+        found, item = await self._merged(merging, texts), cid_text(merging.held.record.item_id)
+        return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
+
+    async def cut(self, ref: str, request: CutRequest) -> Published:
+        """Publish a part of an item as one's own, with where it comes from."""
+        store, default = self._env.store, self._config.config.default_audience
+        held = await store.read(lambda db: find_item(db, ref))
+        if request.audience is not None:
+            request = replace(request, audience=find_audience(self._people.view, request.audience))
+        captured = await asyncio.to_thread(capture_cutting, held, request)
+        captured = with_circle(captured, self._people.view, request.audience)
+        draft, notes = await store.read(
+            lambda db: cutting_draft(db, held, captured, request, people=self._people.view, default=default)
+        )
+        await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
+        [made] = await self._publisher.publish([draft])
+        return await self._items.told(made.record, (*notes_on(captured), *notes))
+
+    async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
+        """Compare two versions of an item: the last change where none are named."""
+
+        def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int]]:
+            held = find_item(db, ref)
+            new = held if after is None else find_version(db, held, after)
+            old = version_before(db, new) if before is None else find_version(db, held, before)
+            return old, new, version_numbers(versions(db, held.record.item_id), held.record.item_id)
+
+        old, new, numbers = await self._env.store.read(find)
+        texts = VersionTexts(self._env, self._items.contents, timeout_s)
+        one, other = await texts.need(old), await texts.need(new)
+        shapes = [version_of(held, numbers[held.record.id], self._people.view) for held in (old, new)]
+        names = tuple(f"version {shape.number}" for shape in shapes)
+        diff = await compared(partial(unified_diff, one, other, (names[0], names[1])))
+        tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
+        paths = [held.record.body.path if isinstance(held.record.body, Item) else None for held in (old, new)]
+        return Changes(
+            cid_text(old.record.item_id),
+            shapes[0],
+            shapes[1],
+            diff,
+            tuple(tag for tag in tags[1] if tag not in tags[0]),
+            tuple(tag for tag in tags[0] if tag not in tags[1]),
+            moved_to=paths[1] if paths[0] != paths[1] else None,
+        )
+
+    async def _planned(
+        self, ref: str, others: tuple[str, ...], timeout_s: float
+    ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
+        """Find the versions to merge, with their texts and references."""
+        merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._env.keys.author))
+        texts = VersionTexts(self._env, self._items.contents, timeout_s)
+        for one in merging.versions:
+            await texts.need(one)
+        _check_new(merging, texts)
+        merged = tuple(
+            cid_text(one.record.id) + (FIRST_VERSION if one.record.item is None else "")
+            for one in merging.versions
+        )
+        return merging, texts, merged
+
+    async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:
+        view, ages = self._people.view, {one.record.id: one.record.time for one in merging.known}
+
+        def name(cid: Cid) -> str:
+            held = next(one for one in merging.versions if one.record.id == cid)
+            number = merging.numbers.get(cid)
+            author = "you" if held.record.author == view.me else view.name(held.record.author)[0]
+            plain = " ".join("".join(char for char in author if char.isprintable()).split())
+            return f"{'cutting' if number is None else f'version {number}'} by {plain}"
+
+        work = partial(
+            merge_versions,
+            merging.ancestry,
+            [one.record.id for one in merging.versions],
+            known_text(texts.known),
+            age=lambda cid: (ages.get(cid, 0), bytes(cid)),
+            name=name,
+        )
+        while True:
+            try:
+                return await compared(work)
+            except MissingText as missing:
+                await texts.look_for(missing.cid)
+
+
+def _check_new(merging: Merging, texts: VersionTexts) -> None:
+    """Refuse to merge cuttings that were merged before, or that only leave out."""
+    if not merging.others or len(merging.own) > 1:
+        return
+    whole = texts.known[merging.own[0].record.id] or ""
+    if all(has_lines(whole, texts.known[one.record.id] or "") for one in merging.others):
+        raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: the item has all of it already")
+
+
+async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
+    """Have a cutting count as the whole text with its changes: what it left out is not to go."""
+    if origin is not None:
+        await texts.look_for(origin)
+        whole, part = texts.known[origin], texts.known[cutting.record.id]
+        if whole is not None and part is not None:
+            texts.known[cutting.record.id] = await compared(partial(with_left_out, whole, part))

@@ -1,0 +1,199 @@
+"""A change that goes to an item's owner as a comment."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from os.path import commonprefix
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.limits import MENTIONS, TITLE_BYTES
+from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.suggestions import HEADING, Patch, pack_patch
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.patches import diff_of, hunks_of
+from pknd.base.errors import DomainError
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.library.contents.reader import ContentReader
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.editing.edit import edited
+from pknd.library.links.mentions import (
+    Readers,
+    mention_warnings,
+    mentioned,
+    readers_of,
+    without_petnames,
+)
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.remarks.service import audience_of_remark
+from pknd.library.versions.joined import Joined
+from pknd.library.versions.joined_text import fetch_current, fetch_joined
+from pknd.library.versions.successors import named_versions
+from pknd.library.versions.suggestions import edits_by, with_edits
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.owners import owner_of
+
+_FETCH_SECONDS = 30.0
+_MESSAGE_BYTES = 1000
+_WORDING_BYTES = 2000
+_AROUND_CHARS = 40
+"""Of unchanged text beside a change in words."""
+
+
+async def suggest(
+    env: Environment, publisher: Publisher, contents: ContentReader, held: Held, request: EditRequest
+) -> Published:
+    """Send an edit to the owner of an item.
+
+    Raises:
+        DomainError: the item is the user's or no text, or the change is empty or too large.
+    """
+    store, view, item = env.store, publisher.people, held.record.item_id
+    owner = await store.read(lambda db: owner_of(db, item) or held.record.author)
+    if owner == view.me:
+        raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
+    _check_request(request)
+    sent = await store.read(
+        lambda db: {cid_text(cid): one for cid, one in edits_by(db, item, view.me).items()}
+    )
+    earlier = [sent[one] for one in request.shown if one in sent]
+    if named := [one for one in request.shown or (request.base,) if one and one not in sent]:
+        bases = await store.read(lambda db: named_versions(db, item, named))
+        base = await fetch_joined(store, contents, bases, _FETCH_SECONDS)
+    else:
+        base = await fetch_current(store, contents, item, _FETCH_SECONDS)
+    if base is None or (base := await asyncio.to_thread(with_edits, base, earlier)) is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "a change needs a text that is here and not too long",
+            "write a comment instead",
+        )
+    if request.restore and request.text is None:
+        await contents.need(held, _FETCH_SECONDS)
+        if old := await fetch_joined(store, contents, [held], 0):
+            request = replace(request, text=old.text, title=request.title or old.title)
+    audience = await store.read(lambda db: audience_of_remark(db, held, view))
+    request = replace(request, message=without_petnames(view, request.message))
+    people = await store.read(lambda db: readers_of(db, view, item))
+    body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
+    body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
+    record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
+    name, readers = view.name(owner)[0], held.record.audience or PUBLIC
+    waits = (
+        f"your suggestion waits for {name} to accept it; all readers of the text can see it"
+        if request.suggest
+        else f"your edit shows once the machine of {name} has taken it in"
+    )
+    return Published(
+        cid_text(record.id),
+        record.kind,
+        base.title,
+        record.time,
+        0,
+        audience_label(view, readers),
+        cid_text(item),
+        warnings=(waits, *notes),
+    )
+
+
+def _check_request(request: EditRequest) -> None:
+    rest = replace(request, path=None, text=None, title=None, tags=None, base=None, shown=(), restore=False)
+    if rest != EditRequest(suggest=request.suggest, message=request.message):
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            "only its author can change more than its text, title and tags",
+            "ask in a comment",
+        )
+    if len(request.message.encode("utf-8", "replace")) > _MESSAGE_BYTES:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            f"the message has more than {_MESSAGE_BYTES} bytes",
+            "say the rest in a reply",
+        )
+
+
+def _comment(
+    env: Environment,
+    publisher: Publisher,
+    base: Joined,
+    request: EditRequest,
+    audience: str,
+    readers: Readers,
+) -> tuple[Comment, tuple[str, ...]]:
+    """Make the comment, and say what it leaves out; blocking."""
+    held = base.versions[0]
+    if not isinstance(item := held.record.body, Item):
+        raise TypeError(f"a {held.record.kind} is no item")
+    if request.path is None and request.text is None:
+        request = replace(request, text=base.text)
+    check_secret(request.path, request.text, audience)
+    check_secret(None, request.message, audience)
+    new = edited(env.store, held, item, request, publisher.people)
+    too_large = DomainError(
+        ErrorCode.TOO_LARGE,
+        "this change is too large to send to the author at once",
+        "make it in several steps",
+    )
+    if new.data is None:
+        raise too_large
+    typed = new.data.decode("utf-8", "replace")
+    text = without_comments(typed, base.media_type)
+    tags = base.tags if request.tags is None else new.tags
+    try:
+        patch = Patch(
+            diff_of(base.text, text),
+            None
+            if new.title == base.title or (new.title == item.title and not request.title)
+            else clipped(new.title, TITLE_BYTES),
+            tuple(tag for tag in tags if tag not in base.tags),
+            tuple(tag for tag in base.tags if tag not in tags),
+        )
+    except TooDifferent:
+        raise too_large from None
+    if patch == Patch(""):
+        raise DomainError(ErrorCode.CONFLICT, "you changed nothing, so nothing was sent")
+    try:
+        packed = pack_patch(replace(patch, is_edit=not request.suggest))
+    except BadEncoding as error:
+        raise DomainError(ErrorCode.NOT_CAPTURED, f"this cannot be sent: {error}", "change it") from error
+    if packed is None:
+        raise too_large
+    message, view = without_comments(request.message).strip(), publisher.people
+    words = f"{message}\n\n{HEADING}\n\n{_in_words(patch)}".strip()
+    notes = [] if text == typed else ["hidden comments are left out of it, and not kept"]
+    # The owner looks up no names for the writer, who would learn whom the owner knows.
+    told, warned = mentioned(view, base.text, readers), mention_warnings(view, base.text, readers)
+    keys = [
+        *mentioned(view, message, readers),
+        *(one for one in mentioned(view, text, readers) if one not in told),
+    ]
+    notes += mention_warnings(view, message, readers)
+    notes += [one for one in mention_warnings(view, text, readers) if one not in warned]
+    comment = Comment(
+        held.record.id, words, mentions=tuple(dict.fromkeys(keys))[:MENTIONS], base=base.ids, patch=packed
+    )
+    return comment, tuple(dict.fromkeys(notes))
+
+
+def _in_words(patch: Patch) -> str:
+    """Word a change for programs that show a comment's text alone."""
+    parts = [f"Title: {patch.title}"] if patch.title else []
+    parts += [f"Add the tag {tag}" for tag in patch.tags_added]
+    parts += [f"Remove the tag {tag}" for tag in patch.tags_removed]
+    for hunk in hunks_of(patch.diff) or ():
+        old, new = (" ".join(" ".join(lines).split()) for lines in (hunk.old, hunk.new))
+        same = len(commonprefix([old, new]))  # noqa: RUF071 - these are no paths
+        tail = len(commonprefix([old[same:][::-1], new[same:][::-1]]))  # noqa: RUF071
+        begin, cut = max(same - _AROUND_CHARS, 0), max(tail - _AROUND_CHARS, 0)
+        for label, side in (("Before", old), ("After", new)):
+            parts.append(
+                f"{label}: {'…' if begin else ''}{side[begin : len(side) - cut]}{'…' if cut else ''}"
+            )
+    return clipped("\n\n".join(parts), _WORDING_BYTES)

@@ -1,0 +1,408 @@
+"""Items as the control API has them: publish, edit, retract, list, show, content, history, tags."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import (
+    THROUGH_AUTHOR,
+    EditRequest,
+    FetchSummary,
+    History,
+    ItemDetail,
+    Published,
+    PublishRequest,
+    Reference,
+    Retracted,
+    TagCount,
+    Tags,
+)
+from pkn_protocol.control.items import Comment as CommentShape
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.summaries import ItemList, ListFilter
+from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.search.believed import document_of, is_text
+from pknd.base.errors import DomainError
+from pknd.base.services import PayloadContent
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.files.reading import shown as shown_path
+from pknd.library.audience_changes.retract import Retracting
+from pknd.library.contents.payloads import keeps_place
+from pknd.library.contents.previews import Media
+from pknd.library.contents.reader import ContentReader
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.edit import edited, links_after
+from pknd.library.editing.file_merges import merge_with_edits
+from pknd.library.editing.suggesting import suggest
+from pknd.library.links.mentions import Mentions
+from pknd.library.links.service import Linking
+from pknd.library.publishing.attachments import MARKUP
+from pknd.library.publishing.drafts import notes_on
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.web_pages import PageFetcher, WebPage
+from pknd.library.reading.bookmarks import BookmarkList
+from pknd.library.reading.detail import detail_of
+from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.references import find_item, find_record, is_old_id
+from pknd.library.remarks.service import Remarks
+from pknd.library.remarks.verdicts import unconfirmed
+from pknd.library.remarks.views import comments_of, with_marks
+from pknd.library.sources.files import file_of, note_on_edit
+from pknd.library.sources.publish import Unchanged, prepare
+from pknd.library.versions.author_view import own_payload, with_hidden
+from pknd.library.versions.editors import way_to_edit
+from pknd.library.versions.history import history_of
+from pknd.library.versions.joined_text import joined_payload, once_each, read_joined, with_joined
+from pknd.library.versions.rebase import rebased
+from pknd.library.versions.successors import continued, note_on_others, notes_on_past
+from pknd.library.versions.suggestion_views import with_editors
+from pknd.network.contents.fetcher import Fetcher
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.references import find_person
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts, versions
+from pknd.storage.store.sources.source_files import move_source, put_sources
+from pknd.storage.store.sources.standalone import note_standalone
+
+RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
+"""What is like an item, at most so many."""
+_MOST_RELATED = 3
+_PLACE = "it may still say where it was taken: pkn cannot clean this format"
+_SEALED = "sealed"
+"""Filter for all that is not public."""
+_FETCH_SECONDS = 30.0
+"""For a content that an edit keeps, and that is not on this machine."""
+
+
+class Items:
+    """Items of the control API. `holders` says who is online, `related` finds similar items."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        publisher: Publisher,
+        remarks: Remarks,
+        fetcher: Fetcher,
+        media: Media,
+        pages: PageFetcher,
+        *,
+        holders: Callable[[], Holders],
+        related: RelatedTo,
+        clock_warning: Callable[[], str | None] = lambda: None,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._remarks = remarks
+        self._people = people
+        self._holders = holders
+        self._config = config
+        self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
+        self.links = Linking(env.store, people)
+        self.mentions = Mentions(env, people)
+        self.attaching = Attaching(env, publisher, self.contents)
+        self._related = related
+        self._media = media
+        self._pages = pages
+        self._bookmarks = BookmarkList(env.store.files)
+        self._retracting = Retracting(env, people, publisher)
+        self._clock_warning = clock_warning
+
+    async def publish(self, request: PublishRequest) -> Published:
+        """Publish an item. A file or an address that is published already gets its next version, or none if
+        it is unchanged."""
+        default, publisher = self._config.config.default_audience, self._publisher
+        if request.audience is not None:
+            request = replace(request, audience=find_audience(self._people.view, request.audience))
+        request = await self.mentions.publishable(request)
+        page = WebPage()
+        if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
+            page = await self._pages.fetch(request.url)
+        ready = await asyncio.to_thread(prepare, self._env.store, publisher, request, page, default=default)
+        if isinstance(ready, Unchanged):
+            if ready.moved is not None:
+                old, new = ready.moved
+                await self._env.store.write(lambda db: move_source(db, old, new))
+            if returned := ready.returned:
+                await self._env.store.write(lambda db: put_sources(db, returned))
+            await self._note_standalone(request, ready.record)
+            return await self.told(ready.record, ready.notes, unchanged=True)
+        planned, made = ready
+        if made is None:
+            [made] = await publisher.publish([planned.draft])
+        else:
+            await publisher.write([made])
+        await self._note_standalone(request, made.record)
+        place = await asyncio.to_thread(self.note_on_place, made.draft)
+        # A conflict is among the notes on any new version.
+        if made.draft.item is not None and made.draft.source is not None:
+            said = await merge_with_edits(self._env, publisher, made.record.id)
+            place += () if said is None or isinstance(said, Notice) else (said,)
+        return await self.told(made.record, (*notes_on(made.draft.captured), *planned.notes, *place))
+
+    async def _note_standalone(self, request: PublishRequest, record: Record) -> None:
+        if request.path is not None and not request.path.lower().endswith(MARKUP):
+            await self._env.store.write(lambda db: note_standalone(db, record.item_id))
+
+    async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
+        """Write the next version, or send the change to the author. `is_suggested`: a reader wrote it."""
+        named = await self._env.store.read(lambda db: find_record(db, ref))
+        change = await self.attaching.from_disk(named, request)
+        published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
+        await change.publish_files()
+        return replace(published, warnings=(*change.notes, *published.warnings))
+
+    async def _edit(
+        self, ref: str, named: Held, request: EditRequest, file: str | None, *, is_suggested: bool
+    ) -> Published:
+        me, store = self._env.keys.author, self._env.store
+        if isinstance(named.record.body, Comment):
+            return await self._remarks.edit(named, request)
+        if not is_suggested:
+            request = await self.mentions.publishable(request, ref)
+        view = self._people.view
+        if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
+            sent = await suggest(self._env, self._publisher, self.contents, named, request)
+            return replace(sent, warnings=(*sent.warnings, *filter(None, [self._clock_warning()])))
+        request = await store.read(lambda db: rebased(db, store.files, ref, request, me))
+        going = await store.read(lambda db: continued(db, ref, request, me))
+        held, item = going.held, going.item
+        if request.path is None and request.text is None and item.payload is not None:
+            await self.contents.need(held, _FETCH_SECONDS)
+        audience = held.record.audience or PUBLIC
+        await asyncio.to_thread(check_secret, request.path, request.text, audience)
+        captured = await asyncio.to_thread(edited, store, held, item, request, self._people.view)
+        is_same = captured.data is None and captured.path is None and item.payload is not None
+        if is_same:
+            captured = replace(captured, text=await self._media.text(held))
+        draft = Draft(
+            replace(captured, kind=going.kind),
+            audience,
+            item=held.record.item_id,
+            replaces=going.replaces,
+            links=links_after(item, request),
+            written_at=None if file is None else Path(file),
+            same_as=held.record if is_same else None,
+            derived_from=item.derived_from,
+            is_by_others=is_suggested,
+            editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
+            path=given_folder(request.folder),
+        )
+        [made] = await self._publisher.publish([draft])
+        note = await store.read(
+            lambda db: note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
+        )
+        note += await store.read(lambda db: notes_on_past(db, made.record))
+        return await self.told(made.record, (*notes_on(captured), *note))
+
+    async def comment(self, ref: str) -> CommentShape:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> CommentShape:
+            held = find_record(db, ref)
+            if is_old_id(db, ref):
+                # Earlier commands ask this first. After "no comment" they would retract the new item.
+                step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
+                raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", step)
+            if not isinstance(held.record.body, Comment):
+                raise DomainError(ErrorCode.CONFLICT, f"{ref} is no comment")
+            about = {version.record.id for version in versions(db, held.record.item_id)}
+            [shown] = comments_of(db, [held], view, versions=about)
+            return shown
+
+        return await self._env.store.read(work)
+
+    async def retract(self, ref: str, *, archive: bool = False) -> Retracted:
+        return await self._retracting.one(ref, archive=archive)
+
+    def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
+        return self._retracting.several(request)
+
+    async def listed(self, wanted: ListFilter) -> ItemList:
+        view, holders = self._people.view, self._holders()
+
+        def work(db: sqlite3.Connection) -> ItemList:
+            found = (partial(unconfirmed, view=view) if wanted.unconfirmed else listed)(
+                db,
+                _filter(db, wanted, view, self._env),
+                limit=wanted.limit + 1,
+                before=_cursor(wanted.cursor),
+            )
+            page = found[: wanted.limit]
+            more = len(found) > wanted.limit
+            return ItemList(
+                tuple(
+                    summary_of(db, held, view, holders) for held in once_each(db, self._env.store.files, page)
+                ),
+                f"{page[-1].record.time}.{page[-1].rowid}" if more else None,
+            )
+
+        return await self._env.store.read(work)
+
+    async def bookmarks(self, wanted: BookmarkFilter) -> Bookmarks:
+        view, now = self._people.view, self._env.now()
+        return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
+
+    async def show(
+        self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False, related: bool = True
+    ) -> ItemDetail:
+        held = await self._env.store.read(lambda db: find_item(db, ref))
+        item = held.record.body
+        # A film is fetched by those who watch it, from where they are.
+        if (
+            fetch
+            and isinstance(item, Item)
+            and item.payload is not None
+            and (is_text(item.payload) or document_of(held.record))
+        ):
+            # The summary is shown even where the content would not fit.
+            with contextlib.suppress(DomainError):
+                await self.contents.bring(held, timeout_s)
+        joined = await read_joined(self._env.store, self.contents, ref, timeout_s if fetch else 0)
+        view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
+
+        def work(db: sqlite3.Connection) -> ItemDetail:
+            detail = detail_of(db, files, held, view, holders, now=now)
+            detail = with_hidden(
+                db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
+            )
+            detail = with_editors(db, held, detail, view)
+            detail = with_marks(db, detail, joined.versions if joined else [held], view)
+            path = file_of(db, held.record.item_id)
+            others = [
+                Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
+                for one in (self._related(db, held, _MOST_RELATED) if related else ())
+                if isinstance(one.record.body, Item)
+            ]
+            return replace(
+                detail, related=tuple(others), source_file=None if path is None else shown_path(path)
+            )
+
+        detail, facts = await self._env.store.read(work), await self._media.facts(held)
+        return replace(
+            await self._media.with_document(detail, held),
+            width=facts.width,
+            height=facts.height,
+            duration_ms=facts.duration_ms,
+            pages=facts.pages,
+            cover=facts.cover,
+        )
+
+    async def small_picture(self, ref: str) -> bytes | None:
+        held = await self._env.store.read(lambda db: find_item(db, ref))
+        return await self._media.small_picture(held)
+
+    async def payload(
+        self,
+        ref: str,
+        *,
+        timeout_s: float,
+        first: int = 0,
+        last: int | None = None,
+        hidden: bool = False,
+        saves: bool = False,
+    ) -> PayloadContent:
+        if joined := await read_joined(self._env.store, self.contents, ref, timeout_s):
+            return await joined_payload(self._env, joined, first, last, hidden=hidden, saves=saves)
+        if hidden:
+            return await own_payload(
+                self._env.store, self.contents, ref, timeout_s=timeout_s, first=first, last=last
+            )
+        return await self.contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=saves)
+
+    def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
+        return self.contents.fetch(ref, timeout_s=timeout_s)
+
+    async def history(self, ref: str) -> History:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> History:
+            return history_of(db, find_item(db, ref), view)
+
+        return await self._env.store.read(work)
+
+    async def tags(self, *, author: str | None, limit: int) -> Tags:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> Tags:
+            who = None if author is None else find_person(db, view, author)
+            return Tags(tuple(TagCount(tag, count) for tag, count in tag_counts(db, who, limit=limit)))
+
+        return await self._env.store.read(work)
+
+    def note_on_place(self, draft: Draft) -> tuple[str, ...]:
+        if draft.audience == PRIVATE or draft.traces or self._publisher.keep_metadata:
+            return ()
+        return (_PLACE,) if keeps_place(draft.captured) else ()
+
+    async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
+        """Describe what was written; `notes` are for the user."""
+        item = record.body
+        notes += () if unchanged else await self.links.warnings(record)
+        if record.item is not None:
+            notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
+        audience = record.audience or PUBLIC
+        if not unchanged:
+            notes += await self.mentions.warnings_on(record)
+        if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
+            notes = (*notes, warning)
+        view = self._people.view
+        return Published(
+            id=cid_text(record.id),
+            kind=record.kind,
+            title=item.title if isinstance(item, Item) else "",
+            time=record.time,
+            size=item.payload.size if isinstance(item, Item) and item.payload is not None else 0,
+            audience=audience_label(view, audience),
+            item=cid_text(record.item_id),
+            readers=None if audience == PUBLIC else len(view.readers(audience)),
+            warnings=notes,
+            unchanged=unchanged,
+        )
+
+
+def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: Environment) -> Filter:
+    author = view.me if wanted.mine else None
+    if wanted.author is not None:
+        author = find_person(db, view, wanted.author)
+    audience = wanted.audience
+    if audience not in (None, _SEALED):
+        audience = find_audience(view, audience)
+    # What sites write would hide what the user wrote.
+    return Filter(
+        clean_tags(wanted.tags),
+        author,
+        wanted.kind,
+        wanted.since,
+        audience,
+        env.now(),
+        feeds=not wanted.mine,
+        unanswered=wanted.unanswered,
+        attachments=wanted.attachments,
+    )
+
+
+def _cursor(text: str | None) -> tuple[int, int] | None:
+    if text is None:
+        return None
+    time, _, row = text.partition(".")
+    if not (all(part.isdecimal() and len(part) < 19 for part in (time, row))):
+        raise DomainError(ErrorCode.BAD_REQUEST, "the cursor does not come from an earlier page")
+    return int(time), int(row)

@@ -1,0 +1,1 @@
+"""Links and mentions: the item or person that each one means."""

@@ -1,0 +1,108 @@
+"""Notes that a text shows within itself: `![[Note]]`, `![[Note#Heading]]` and `![[Note#^block]]`."""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import re
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+from markupsafe import Markup
+
+from pkn_protocol.values import value_class
+from pknd.formats.html.anchors import anchor, anchor_in
+from pknd.formats.html.sections import section
+from pknd.library.links.resolved import EMBEDDED, Links
+
+MOST_EMBEDS = 40
+"""In one page, at all levels together. Further ones stay links."""
+MOST_LEVELS = 4
+_MOST_CHARS = 2_000_000
+"""Of all texts that are read for one page."""
+_PLACE = re.compile(r'<div id="text-embedded-note-([0-9]{1,2})"></div>')
+"""The cleaner escapes quotes in attributes and brackets in words, so this matches only an element."""
+_WITHIN = re.compile(r'href="((?:\[\[)?#[^"]*)"')
+_ID = re.compile(r'(<[a-z][^<>]*?)\sid="[^"]*"')
+
+
+@value_class
+class Text:
+    """A rendered text that is not clean yet. A `remark` stands beside its title where it is embedded."""
+
+    item: str
+    title: str
+    html: str
+    links: Links
+    remark: str = ""
+    part: str = ""
+    embedded: tuple[Text, ...] = ()
+
+
+class Embeds:
+    """The embedded notes of one page. `load` gives None for an item that the page must not show."""
+
+    def __init__(self, load: Callable[[str], Awaitable[Text | None]]) -> None:
+        self._load = load
+        self._loaded: dict[str, Text | None] = {}
+        self._count = self._chars = 0
+
+    async def gather(self, text: Text, around: tuple[tuple[str, str], ...] = ()) -> Text:
+        """Load the notes that a text embeds, and mark their places."""
+        if "<img" not in text.html:
+            return text
+        around = (*around, (text.item, text.part))
+        parts, at, embedded = [], 0, list[Text]()
+        for picture, item in await asyncio.to_thread(_notes_in, text):
+            if self._count >= MOST_EMBEDS or self._chars > _MOST_CHARS:
+                break
+            self._count += 1
+            if item not in self._loaded:
+                self._loaded[item] = await self._load(item)
+            if (note := self._loaded[item]) is not None:
+                parts += [text.html[at : picture.start()], f'<div id="embedded-note-{len(embedded)}"></div>']
+                at = picture.end()
+                embedded.append(await self._part(note, html.unescape(picture[1]), around))
+        return replace(text, html="".join([*parts, text.html[at:]]), embedded=tuple(embedded))
+
+    async def _part(self, note: Text, href: str, around: tuple[tuple[str, str], ...]) -> Text:
+        is_title = anchor(href[2:-2].partition("|")[0]) == anchor(note.title)
+        part = "" if is_title else anchor_in(href)
+        if (note.item, part) in around:
+            return replace(note, html="", remark="Not shown again: these pages embed each other.")
+        if len(around) > MOST_LEVELS:
+            return replace(note, html="", remark="Not shown: too many pages lie within each other.")
+        self._chars += len(note.html)
+        shown = await asyncio.to_thread(section, note.html, part) if part and note.html else note.html
+        if shown is None:
+            return replace(note, html="", remark=f"It has no heading or block “{part}”.")
+        shown = await asyncio.to_thread(_without_anchors, shown, note.item)
+        return await self.gather(replace(note, html=shown, part=part), around)
+
+
+def assembled(text: Text, clean: Callable[[str, Links], str]) -> Markup:
+    """Clean a text and each of its embedded notes with their own links, and join them; blocking."""
+    notes = {str(number): note for number, note in enumerate(text.embedded)}
+
+    def framed(place: re.Match[str]) -> str:
+        if (note := notes.pop(place[1], None)) is None:
+            return ""
+        link = clean(f'<a href="pkn:{note.item}#{note.part}">{html.escape(note.title)}</a>', note.links)
+        source = f'<p class="source">{link} {html.escape(note.remark)}</p>'
+        return f'<div class="embed">{source}{assembled(note, clean)}</div>'
+
+    page = str(clean(text.html, text.links))
+    if notes:
+        page = _PLACE.sub(framed, page).replace("<p></p>", "")
+    return Markup(page)  # noqa: S704 - every part is clean
+
+
+def _without_anchors(page: str, item: str) -> str:
+    """Remove the ids of an embedded note, and lead its links to them to the note's own page."""
+    page = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(html.unescape(link[1]))}"', page)
+    return _ID.sub(r"\1", page)
+
+
+def _notes_in(text: Text) -> list[tuple[re.Match[str], str]]:
+    found = ((one, text.links.item(html.unescape(one[1]))) for one in EMBEDDED.finditer(text.html))
+    return [(one, item) for one, item in found if item and (item == text.item or text.links.is_note(item))]

@@ -1,0 +1,83 @@
+"""Targets of links that a record does not spell out, found by the names of the items that it links to.
+
+Earlier programs signed only a list of items, in the order of their first mention.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping, Sequence
+from urllib.parse import unquote
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pknd.library.links.file_names import FOLDER_NOTES, Names, key_of
+
+_Path = tuple[str, ...]
+_MOST_SPELLINGS = 100
+"""More paths than items of one name. Each is compared with each."""
+
+
+def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:
+    """Match all links of a text to items. `in_order`: the items are in the order of their links.
+
+    A link stays without a target rather than getting a wrong one.
+    """
+    names, ids = Names(), list(items)
+    members: dict[str, list[Cid]] = {}
+    for cid, item in items.items():
+        name = item.name or item.title
+        names.call(names.add(f"/{name}"), [item.title])
+        members.setdefault(_group(key_of(name)), []).append(cid)
+    found: dict[str, Cid] = {}
+    asking: dict[str, dict[_Path, list[str]]] = {}
+    for href in hrefs:
+        path = path_in(href)
+        if _group(path[-1]) in members:
+            asking.setdefault(_group(path[-1]), {}).setdefault(_without_index(path), []).append(href)
+        elif (number := names.find(href, "/text.md")) is not None:
+            found[href] = ids[number]
+        elif not href.startswith("[[") and ":" not in href and not _has_suffix(href):
+            asking.setdefault("", {}).setdefault(path, []).append(href)
+    for group, paths in asking.items():
+        meant = members.get(group, [])
+        if len(paths) > len(meant) + _MOST_SPELLINGS:
+            continue
+        files = list(paths.values()) if len(paths) == len(meant) else _by_file(paths)
+        if len(files) == len(meant) and (in_order or len(meant) == 1):
+            found |= {href: cid for same, cid in zip(files, meant, strict=True) for href in same}
+    return found
+
+
+def path_in(href: str) -> _Path:
+    """Return the folders and the name that a link has, without anchor and without the suffix of a note."""
+    written = href[2:-2].partition("|")[0].rstrip("\\") if href.startswith("[[") else href.partition("?")[0]
+    return tuple(key_of(posixpath.normpath(unquote(written.partition("#")[0]).strip())).split("/"))
+
+
+def _has_suffix(href: str) -> bool:
+    return bool(posixpath.splitext(href.partition("#")[0])[1])
+
+
+def _group(name: str) -> str:
+    """Notes that stand for their folder are one group, which has no name."""
+    return "" if name in FOLDER_NOTES else name
+
+
+def _without_index(path: _Path) -> _Path:
+    return path if _group(path[-1]) else path[:-1] or (".",)
+
+
+def _by_file(paths: Mapping[_Path, list[str]]) -> list[list[str]]:
+    """Join the paths that may spell one file: from the top and from beside it, or with too many `..`."""
+    files: dict[_Path, list[str]] = {}
+    for path, hrefs in paths.items():
+        files.setdefault(next((one for one in files if _is_same(one, path)), path), []).extend(hrefs)
+    return list(files.values())
+
+
+def _is_same(one: _Path, other: _Path) -> bool:
+    if not {one[0], other[0]} & {"", ".."}:
+        return False
+    ends = zip(reversed(one), reversed(other), strict=False)
+    return all(a == b or {a, b} & {"", ".", ".."} for a, b in ends)

@@ -1,0 +1,246 @@
+"""Mentions in the user's own texts: their keys, the warnings about them, and completion."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import TypeVar
+
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.records import limits
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.links.mention_names import Named, Names, folded
+from pknd.library.references import find_item
+from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row, versions
+
+_Request = TypeVar("_Request", PublishRequest, EditRequest)
+_PROSE = ("text/markdown", "text/plain")
+_WRITTEN_KINDS = ("note", "page", "question", "bookmark")
+_MOST_OFFERED, _MOST_WARNINGS = 8, 10
+
+
+@value_class
+class Readers:
+    """The people who are `known` to read a text. Further ones do if `through` trusts them."""
+
+    audience: str
+    known: frozenset[AuthorId]
+    through: AuthorId | None = None
+
+
+@value_class
+class Offer:
+    """A person to mention: the user's name for them, a hint, and the words for the text."""
+
+    label: str
+    detail: str
+    insert: str
+
+
+def readers_for(view: PeopleView, audience: str) -> Readers:
+    """Return the readers of a text that the user publishes."""
+    return Readers(audience, (view.neighbours if audience == PUBLIC else view.readers(audience)) | {view.me})
+
+
+def readers_of(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Readers:
+    """Return the readers of an item and of the comments on it."""
+    first = (get(db, item) or versions(db, item)[-1]).record
+    audience = first.audience or PUBLIC
+    if first.author != view.me and audience == TRUSTED:
+        wrote = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
+        return Readers(audience, frozenset({view.me, *(author for (author,) in wrote)}), first.author)
+    if only_member(audience) == view.me:
+        return Readers(audience, frozenset({view.me, first.author}))
+    return readers_for(view, audience)
+
+
+def _names(view: PeopleView, readers: Readers) -> Names:
+    people = (view.neighbours | view.writers | readers.known) - view.blocked
+    return Names(view, people, readers.audience, readers.known)
+
+
+def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, ...]:
+    """List the keys for a text's record. Its readers learn no key of a person who is not among them."""
+    if "@" not in text:
+        return ()
+    found = _names(view, readers).in_text(text)
+    people = dict.fromkeys(one.people[0] for one in found if len(one.people) == 1 and not one.private)
+    return tuple(one for one in people if one in readers.known or readers.through)[: limits.MENTIONS]
+
+
+def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
+    """Add the mentions of an item's title and text. Attached files and program code have none."""
+    text = (
+        _with_title(body, (captured.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(captured.kind, body) else ""
+    )
+    if "@" not in text or audience == PRIVATE:
+        return body
+    return replace(body, mentions=mentioned(view, text, readers_for(view, audience)))
+
+
+def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
+    """Keep the mentions of people who wrote on an item or are named in it, for a text by other people.
+
+    Any further key would tell the writer whom the user trusts.
+    """
+    known = {me}
+    for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
+        record = held_of_row(row).record
+        if isinstance(record.body, Item):
+            known |= {record.author, *record.body.mentions}
+        elif isinstance(record.body, Comment):
+            known.add(record.author)
+    return replace(body, mentions=tuple(one for one in body.mentions if one in known))
+
+
+def _with_title(item: Item, text: str) -> str:
+    """Add a title that has names of its own. One that was taken from the text has lost the marks of code."""
+    return (
+        text if all(word in text for word in re.findall(r"@\w+", item.title)) else f"{item.title}\n\n{text}"
+    )
+
+
+def _is_prose(kind: str, item: Item) -> bool:
+    return kind in _WRITTEN_KINDS and item.payload is not None and item.payload.type in _PROSE
+
+
+def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
+    """Write each mention by petname with the person's own name. Words of the text `before` stay."""
+    if "@" not in text:
+        return text
+    names = _names(view, readers_for(view, PUBLIC))
+    for one in reversed(list(names.in_text(text))):
+        if one.private and len(one.people) == 1 and one.written not in before:
+            text = text[: one.start] + names.to_write(one.people[0]) + text[one.start + len(one.written) :]
+    return text
+
+
+def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str, ...]:
+    """Tell the writer of each mention that may not reach its person."""
+    if "@" not in text:
+        return ()
+    names, told = _names(view, readers), mentioned(view, text, readers)
+
+    def warning(one: Named) -> Iterator[str]:
+        if not one.people:
+            if (meant := names.like(one.written)) is not None:
+                yield f'"{one.written}" tells nobody; did you mean {names.to_write(meant)}?'
+            return
+        person, name = one.people[0], view.name(one.people[0])[0]
+        if len(one.people) > 1:
+            ways = " or ".join(f"{names.to_write(who)} ({view.name(who)[0]})" for who in one.people)
+            yield f'"{one.written}" can mean {len(one.people)} people, so nobody is told; write {ways}'
+        elif person not in readers.known and readers.through is None:
+            yield f"{name} cannot read this, and is not told of the mention"
+        elif one.private:
+            yield f'only you use the name "{one.written}", so nobody is told; write {names.to_write(person)}'
+        elif person not in told:
+            yield f"only the first {limits.MENTIONS} people that a text mentions are told"
+        elif person not in readers.known and readers.through is not None:
+            yield f"{name} can read this, and is told, only if {view.name(readers.through)[0]} trusts them"
+
+    distinct = {one.written: one for one in names.in_text(text)}
+    return tuple(dict.fromkeys(line for one in distinct.values() for line in warning(one)))[:_MOST_WARNINGS]
+
+
+def comment_mentions(
+    db: sqlite3.Connection, view: PeopleView, item: Cid, text: str
+) -> tuple[tuple[AuthorId, ...], tuple[str, ...]]:
+    """Return the keys for a comment on an item, and the warnings for its writer."""
+    readers = readers_of(db, view, item)
+    return mentioned(view, text, readers), mention_warnings(view, text, readers)
+
+
+class Mentions:
+    """Mentions for a writer. A text is for the readers of `item`, or else for the audience `to`, as typed."""
+
+    def __init__(self, env: Environment, people: CurrentView) -> None:
+        self._store = env.store
+        self._people = people
+
+    async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[Offer]:
+        """Offer the people of whose name a word begins so, readers first."""
+        view, begun = self._people.view, " " + folded(typed.removeprefix("@"))
+
+        def work(db: sqlite3.Connection) -> list[Offer]:
+            readers = self._readers(db, to, item)
+            names = _names(view, readers)
+            found = sorted(
+                (one not in readers.known, view.distances.get(one, 1), view.name(one)[0], one)
+                for one in (view.neighbours | readers.known) - view.blocked - {view.me}
+                if begun in " " + folded(f"{view.name(one)[0]} {names.public(one)}")
+            )
+            barred = "may not be able to read this" if readers.through else "cannot read this"
+            offers = []
+            for is_out, _, name, one in found[:_MOST_OFFERED]:
+                words = names.to_write(one)
+                hints = [] if words == f"@{name}" else [words]
+                hints += [barred] if is_out else view.circles_with(one)
+                offers.append(Offer(name, ", ".join(hints), words))
+            return offers
+
+        return await self._store.read(work)
+
+    def words_for(self, person: str) -> str:
+        """Return the words that mention a did:key for any readers."""
+        view = self._people.view
+        return _names(view, readers_for(view, PUBLIC)).to_write(parse_did_key(person))
+
+    async def warnings(self, text: str, to: str = "", *, item: str = "") -> tuple[str, ...]:
+        """Warn about the mentions of a text that is being typed."""
+        view = self._people.view
+        return await self._store.read(
+            lambda db: mention_warnings(
+                view, without_petnames(view, without_comments(text)), self._readers(db, to, item)
+            )
+        )
+
+    async def warnings_on(self, record: Record) -> tuple[str, ...]:
+        """Warn about the mentions of a version that was written. Warnings of the one before are left out."""
+        view = self._people.view
+        readers = readers_for(view, record.audience or PUBLIC)
+
+        def work(db: sqlite3.Connection) -> tuple[str, ...]:
+            new = mention_warnings(view, self._text(db, record.id), readers)
+            before = (self._text(db, cid) for cid in record.replaces if new)
+            old = {line for text in before for line in mention_warnings(view, text, readers)}
+            return tuple(line for line in new if line not in old)
+
+        return await self._store.read(work)
+
+    async def publishable(self, request: _Request, edited: str = "") -> _Request:
+        """Take the petnames out of the new mentions in a typed title and text."""
+        view, typed = self._people.view, (request.title, request.text)
+        if not any("@" in part for part in typed if part):
+            return request
+
+        def work(db: sqlite3.Connection) -> list[str | None]:
+            before = self._text(db, find_item(db, edited).record.id) if edited else ""
+            return [part and without_petnames(view, part, before=before) for part in typed]
+
+        title, text = await self._store.read(work)
+        return replace(request, title=title, text=text)
+
+    def _text(self, db: sqlite3.Connection, version: Cid) -> str:
+        held = get(db, version)
+        if held and isinstance(item := held.record.body, Item) and _is_prose(held.record.kind, item):
+            return _with_title(item, read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES) or "")
+        return ""
+
+    def _readers(self, db: sqlite3.Connection, to: str, item: str) -> Readers:
+        view = self._people.view
+        if item:
+            return readers_of(db, view, find_item(db, item).record.item_id)
+        return readers_for(view, find_audience(view, to or PUBLIC))

@@ -1,0 +1,128 @@
+"""Links and embedded files of a text, as items."""
+
+from __future__ import annotations
+
+import html
+import re
+import sqlite3
+from collections.abc import Mapping, Sequence
+from urllib.parse import quote
+
+from pkn_protocol.control.items import Linked
+from pkn_protocol.control.references import ITEM_LINK, without_address
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.targets import link_key
+from pknd.library.links.tables import current_items, targets_in
+from pknd.library.links.titles import name_in_link, names_file
+from pknd.storage.store.records.links import linked_ids
+
+PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/svg+xml")
+"""Pictures that browsers draw."""
+EMBEDDED = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
+_LINK = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
+_NOTES = ("text/markdown", "text/plain")
+_ID_START = "bafyrei"
+_SCHEME = "pkn:"
+
+
+class Links:
+    """Addresses of the items that a text links to, by what the text calls them.
+
+    `missing` has the addresses at which the reader can make missing pages, or "". An export has none.
+    """
+
+    def __init__(
+        self, linked: Sequence[Linked], targets: Mapping[str, str], missing: Mapping[str, str] | None = None
+    ) -> None:
+        self._explains = missing is not None
+        self._missing = {link_key(href): address for href, address in (missing or {}).items()}
+        self._linked = {one.id: one for one in linked}
+        self._targets = {link_key(href): item for href, item in targets.items()}
+
+    def item(self, href: str) -> str | None:
+        """Return the id of the item that a link means."""
+        if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
+            return found
+        named = href.removeprefix(_SCHEME).partition("#")[0]
+        # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
+        return named if named in self._linked else _ID_START + named.removeprefix(_ID_START)
+
+    def find(self, href: str) -> str | None:
+        """Return the address of that item in the page."""
+        item = self.item(href)
+        return (
+            (self._missing.get(link_key(href)) or None) if item is None else f"/items/{quote(item, safe='')}"
+        )
+
+    def is_note(self, item: str) -> bool:
+        """Tell whether a linked item is a text that another one can embed."""
+        return item in self._linked and self._linked[item].media_type in _NOTES
+
+    def in_place(self, rendered: str) -> str:
+        """Turn embedded recordings and films into players, and other items that are no pictures into links.
+
+        Markdown writes all of them as pictures. The result still has to be cleaned.
+        """
+        return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
+
+    def _link(self, link: re.Match[str]) -> str:
+        """Lead a copied address to the reader's own page, and say why a link leads to no item."""
+        href, rest, words = link.groups()
+        if address := ITEM_LINK.fullmatch(href):
+            if address[1] in words and (target := self._linked.get(address[1])):
+                words = html.escape(target.title)
+            href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
+        elif link_key(plain := html.unescape(href)) in self._missing:
+            more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
+            rest += f' title="This page does not exist yet{more}."'
+        elif self._explains and name_in_link(plain) and not self.item(plain):
+            if plain.startswith("[["):
+                rest += ' title="It has not arrived yet, or it is not shared with you."'
+            else:
+                rest += ' title="This path leads to no page or file that you can read."'
+        return f'<a href="{href}"{rest}>{words}'
+
+    def _embedded(self, picture: re.Match[str]) -> str:
+        source, words = picture.groups()
+        item = self.item(html.unescape(source))
+        target = self._linked.get(item or "")
+        if item is None and source.startswith("[[") and not names_file(html.unescape(source)):
+            return f'<a href="{source}">{words}</a>'
+        if target is None:
+            # A note may embed a part of itself.
+            return (
+                picture[0]
+                if item is None or source.startswith(_SCHEME)
+                else f'<a href="{source}">{words}</a>'
+            )
+        if target.media_type in PICTURES:
+            return picture[0]
+        words = words or html.escape(target.title)
+        if tag := player_of(target.media_type):
+            return f'<{tag} src="{source}" title="{words}"></{tag}>'
+        return f'<a href="{source}">{words}</a>'
+
+
+def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
+    """Describe the held items that a record links to, and name the item of each link in its text."""
+    linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
+    return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
+
+
+def described_targets(
+    db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
+) -> tuple[tuple[Linked, ...], dict[str, str]]:
+    """Describe those targets that this machine holds."""
+    items = current_items(db, dict.fromkeys((*others, *targets.values())))
+    linked = tuple(
+        Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
+        for cid, item in items.items()
+    )
+    return linked, {href: cid_text(cid) for href, cid in targets.items() if cid in items}
+
+
+def player_of(media_type: str | None) -> str | None:
+    """Name the HTML element that plays a content."""
+    kind = "audio" if media_type == "application/ogg" else (media_type or "").partition("/")[0]
+    return kind if kind in ("audio", "video") else None

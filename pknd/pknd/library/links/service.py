@@ -1,0 +1,149 @@
+"""Help for a writer of links: completion, the targets of a text that is not saved yet, and warnings."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.items import ItemDetail, Linked
+from pkn_protocol.records.ids import Cid, cid_text, parse_did_key
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.paths import TOP, typed_path
+from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.links.resolved import described_targets
+from pknd.library.links.tables import comment_targets, draft_targets, missing_in, targets_in
+from pknd.library.links.targets import local_hrefs
+from pknd.library.links.titles import Origin, Titles, origin_in
+from pknd.library.links.warnings import link_warnings
+from pknd.library.references import find_item
+from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
+from pknd.social.trust.audiences import find_audience, readers_in_words
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView
+from pknd.storage.store.records.item_names import named_like
+from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.store import Store
+
+_MOST_COMPLETIONS = 10
+_MOST_COMMENTS, _MOST_COMMENT_LINKS = 200, 500
+"""With links, on one item. Those of strangers come last."""
+_TYPED_CHARS = 200
+_UNFIT = re.compile(r"[\[\]|#\\`<*]")
+"""Signs that a wiki link would misread."""
+
+
+@value_class
+class Completion:
+    label: str
+    detail: str
+    insert: str
+
+
+@value_class
+class DraftLinks:
+    """The links of a text as `ItemDetail` will have them."""
+
+    linked: tuple[Linked, ...]
+    targets: dict[str, str]
+    missing: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
+
+
+class Linking:
+    """A text is for the audience `to` and lies in `folder`, unless it belongs to an `item`."""
+
+    def __init__(self, store: Store, people: CurrentView) -> None:
+        self._store = store
+        self._people = people
+
+    async def complete(
+        self, typed: str, *, to: str = "", folder: str = "", item: str = ""
+    ) -> list[Completion]:
+        """Offer items for the beginning of a link."""
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> list[Completion]:
+            origin, _ = self._origin(db, to, folder, item)
+            titles, found = Titles(db, origin, friends=True), []
+            for held in named_like(db, typed[:_TYPED_CHARS], origin.audience, most=_MOST_COMPLETIONS):
+                record = held.record
+                if isinstance(record.body, Item):
+                    path = lasting_fields(db, record.item_id).path or TOP
+                    name, is_claimed = view.name(record.author)
+                    by = "" if record.author == view.me else f"“{name}”" if is_claimed else name
+                    readers = f"for {readers_in_words(view, record.audience or PUBLIC)}"
+                    detail = " · ".join(filter(None, (path.strip("/"), by, readers)))
+                    link = _link_to(record.item_id, record.body.title, path, titles)
+                    found.append(Completion(record.body.title, detail, link))
+            return found
+
+        return await self._store.read(work)
+
+    async def draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
+        """Find the targets of a text without its hidden comments."""
+
+        def work(db: sqlite3.Connection) -> DraftLinks:
+            origin, before = self._origin(db, to, folder, item)
+            targets, missing = draft_targets(db, local_hrefs(links_of(text)), origin, before)
+            warnings = link_warnings(db, self._people.view, origin, targets.values(), missing)
+            return DraftLinks(*described_targets(db, targets), missing, warnings)
+
+        return await self._store.read(work)
+
+    async def in_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
+        """Find the targets of the comments on an item, by the id of each."""
+        comments = [one for one in item.comments if "[[" in one.text or "bafyrei" in one.text]
+        comments.sort(key=lambda one: one.distance is None)
+
+        def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
+            about, found = find_item(db, item.id).record, {}
+            left = _MOST_COMMENT_LINKS
+            for one in comments[:_MOST_COMMENTS]:
+                if (number := one.text.count("[[") + one.text.count("bafyrei")) > left:
+                    continue
+                left -= number
+                targets, missing = comment_targets(db, about, parse_did_key(one.author), one.text)
+                found[one.id] = DraftLinks(*described_targets(db, targets), missing)
+            return found
+
+        return await self._store.read(work) if comments else {}
+
+    async def warnings(self, record: Record) -> tuple[str, ...]:
+        """Tell of the links in a new version that will not work for its readers."""
+        if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
+            return ()
+
+        def work(db: sqlite3.Connection) -> tuple[str, ...]:
+            held = get(db, record.id)
+            text = (held and read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)) or ""
+            targets = targets_in(db, record, text)
+            missing = missing_in(db, record, text, targets)
+            return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
+
+        return await self._store.read(work)
+
+    def _origin(
+        self, db: sqlite3.Connection, to: str, folder: str, item: str
+    ) -> tuple[Origin, Record | None]:
+        view = self._people.view
+        if not item:
+            return Origin(view.me, find_audience(view, to or PRIVATE), typed_path(folder)), None
+        record = find_item(db, item).record
+        return replace(origin_in(db, record), author=view.me), record
+
+
+def _link_to(item: Cid, title: str, path: str, titles: Titles) -> str:
+    """Write the shortest link that means this item and no namesake."""
+    whole = f"{path.rstrip('/')}/{title}"
+    for name in (title, whole[1:], whole):
+        if name == title and titles.is_in_several_folders(title):
+            # The writer may still choose another folder for the text.
+            continue
+        meant = None if _UNFIT.search(name) else titles.find(f"[[{name}]]")
+        if meant is not None and meant.item == item:
+            return f"[[{title}]]" if name == title else f"[[{name}|{title}]]"
+    words = _UNFIT.sub(r"\\\g<0>", title)
+    return f"[{words}](pkn:{cid_text(item)})"

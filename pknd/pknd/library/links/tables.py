@@ -1,0 +1,302 @@
+"""The table of a record that says which item each link means: reading it, and writing the next one."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.bodies import write_body
+from pkn_protocol.records.cbor import encode_checked
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import (
+    ENTRY_BYTES,
+    HANDLE_BYTES,
+    ITSELF,
+    NOWHERE,
+    TRUNCATED,
+    is_open,
+    link_key,
+    name_key,
+    pack_targets,
+    unpack_targets,
+    wanted_target,
+)
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.links.file_names import Names
+from pknd.library.links.guesses import guessed, path_in
+from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
+from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.links import linked_ids, target_item
+from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
+from pknd.storage.store.records.moves import later_items, present_id
+from pknd.storage.store.sources.source_files import path_of, source_at
+
+Targets = Mapping[str, bytes]
+"""For each link as it is written: an item's id, or a target as the table has it."""
+
+_ENVELOPE_BYTES = 1280
+"""Of a record beside its body: keys, signature, audience, times, and 16 replaced versions."""
+_MOST_NEIGHBOURS = 5000
+"""Items that are tried by name for a text with more links than its record holds."""
+
+
+def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, Cid]:
+    """Find the items that the links in a record's text mean."""
+    if not isinstance(item := record.body, Item) or not (
+        item.links or item.targets or record.replaces or "[[" in text
+    ):
+        return {}
+    hrefs = local_hrefs(links_of(text))
+    found = _for_any_reader(db, record, hrefs)
+    table = _table(db, record) if hrefs else {}
+    if unstated := [href for href in hrefs if link_key(href) not in table and named_item(href) is None]:
+        is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
+        if is_full:
+            found = guessed(unstated, _neighbours(db, record), in_order=False) | found
+        if not table:
+            found |= _by_own_files(db, record, unstated)
+    if by_name := [
+        href for href in hrefs if _goes_by_name(db, href, found.get(href), table.get(link_key(href)))
+    ]:
+        titles = Titles(db, origin_in(db, record))
+        found |= {href: meant.item for href in by_name if (meant := titles.find(href))}
+    return {href: found[href] for href in hrefs if href in found}
+
+
+def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collection[str]) -> tuple[str, ...]:
+    """List the wiki links whose pages do not exist, as opposed to those that this machine lacks."""
+    hrefs = [href for href in _page_links(links_of(text)) if href not in found] if "[[" in text else []
+    table = _table(db, record) if hrefs else {}
+    return tuple(href for href in hrefs if _goes_by_name(db, href, None, table.get(link_key(href))))
+
+
+def draft_targets(
+    db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
+) -> tuple[dict[str, Cid], tuple[str, ...]]:
+    """Find the items and the missing pages that a text without a table links to. It follows `before`."""
+    stated = next_targets(db, hrefs, None, [before.id] if before else [])
+    titles, found, missing = Titles(db, origin, friends=True), {}, []
+    for href in hrefs:
+        if _is_id(target := stated.get(href, NOWHERE)):
+            found[href] = Cid(target)
+        elif is_open(target) and (href.startswith("[[") or not names_file(href)):
+            if meant := titles.find(href):
+                found[href] = meant.item
+            else:
+                missing.append(href)
+    return found, _page_links(missing)
+
+
+def comment_targets(
+    db: sqlite3.Connection, about: Record, author: AuthorId, text: str
+) -> tuple[dict[str, Cid], tuple[str, ...]]:
+    """Find the items and the missing pages that a comment on an item links to."""
+    hrefs = [href for href in local_hrefs(links_of(text)) if href.startswith(("[[", "pkn:"))]
+    if not hrefs:
+        return {}, ()
+    return draft_targets(db, hrefs[: limits.LINKS], replace(origin_in(db, about), author=author))
+
+
+def with_titles(
+    db: sqlite3.Connection,
+    hrefs: Sequence[str],
+    targets: Targets,
+    origin: Origin,
+    *,
+    is_import: bool,
+    is_by_others: bool,
+) -> Targets:
+    """Give the links that no file or earlier version explains the item of their name, else that name."""
+    found = dict(targets)
+    titles = Titles(db, origin, friends=True)
+    has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
+    for href in hrefs:
+        target, name = targets.get(href), name_in_link(href, origin.folder)
+        is_foreign = not is_import and target is not None and _is_of_other_circle(db, target, origin)
+        if not name or not (target is None or is_open(target) or is_foreign):
+            continue
+        # Half the pictures in the world are called image.png: a colleague's is not the one beside the file.
+        if names_file(href) and (has_uploads or target == NOWHERE or not href.startswith("[[")):
+            continue
+        if is_import and not href.startswith("[["):
+            continue
+        wanted = wanted_target(name_key(name))
+        # A link that another person wrote must not tell them what else this machine holds.
+        meant = None if target == wanted or is_by_others else titles.find(href)
+        found[href] = meant.item if meant and origin.may_name(meant.audience) else wanted
+    return {href: found[href] for href in (*hrefs, *targets) if href in found}
+
+
+def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
+    """Tell whether a new version would give readers a link that they lack now."""
+    table = _table(db, record)
+    doubted = [
+        href
+        for href, target in wanted.items()
+        if _is_id(target)
+        and table.get(key := link_key(href)) != _short(target)
+        and (key in table or TRUNCATED not in table)
+    ]
+    found = _for_any_reader(db, record, list(wanted)) if doubted else {}
+    # A moved note links to the copy of an attachment that its readers have.
+    return any(found.get(href) not in (wanted[href], *later_items(db, Cid(wanted[href]))) for href in doubted)
+
+
+def next_targets(
+    db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
+) -> Targets:
+    """Find the targets for a new text: among the files around `path`, else as in the versions `before`."""
+    found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
+    if path is not None and len(found) < len(hrefs):
+        files = PublishedNames(db, path)
+        found |= {href: item for href in hrefs if (item := files.find(href, path))}
+    for cid in before:
+        if len(found) < len(hrefs) and (held := get(db, cid)) is not None:
+            # Entries stay also where this machine does not hold their items.
+            table = _table(db, held.record)
+            kept = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
+            kept |= _for_any_reader(db, held.record, hrefs)
+            kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
+            if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
+                # From the folder that the text is about to leave.
+                titles = Titles(db, origin_in(db, held.record))
+                meant = ((href, titles.find(href)) for href in waiting)
+                kept |= {
+                    href: one.item
+                    for href, one in meant
+                    if one and one.audience in (titles.origin.audience, PUBLIC)
+                }
+            found = kept | found
+    # A text from the browser may call its uploads by name. They are no items yet, so readers match them.
+    return {href: found.get(href, NOWHERE) for href in hrefs if href in found or path is not None}
+
+
+def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
+    """Add links and their table to the finished body of a version of `item`."""
+    ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
+    links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
+    if item is None and not links and set(targets.values()) <= {NOWHERE}:
+        return body
+    hrefs = [href for href in targets if named_item(href) not in links]
+    body = replace(body, links=links)
+    room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode_checked(write_body(body)))
+    if len(hrefs) * ENTRY_BYTES > room:
+        # Readers find by name what has no room, so equal names come first.
+        name = {href: path_in(href)[-1] for href in hrefs}
+        count = Counter(name.values())
+        hrefs.sort(key=lambda href: (is_open(targets[href]), count[name[href]] == 1))
+    table: dict[bytes, bytes] = {}
+    for href in hrefs:
+        table.setdefault(link_key(href), ITSELF if targets[href] == item else _short(targets[href]))
+    return replace(body, targets=pack_targets(table, room) if table else None)
+
+
+def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
+    """Find the handle that the next version of an item repeats."""
+    row = db.execute(
+        "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
+        " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
+        (item,),
+    ).fetchone()
+    return None if row is None else bytes(row[0])
+
+
+def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
+    """Read the current versions of those items that are held."""
+    newest = "SELECT block FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 1"
+    rows = ((cid, db.execute(newest, (cid,)).fetchone()) for cid in ids)
+    return {cid: body for cid, row in rows if row and isinstance(body := decoded(row[0]).body, Item)}
+
+
+def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    table = _table(db, record) if hrefs else {}
+    found: dict[str, Cid | None] = {}
+    for href in hrefs:
+        if (item := named_item(href)) is not None:
+            found[href] = present_id(db, item)
+        elif (target := table.get(link_key(href))) is not None:
+            found[href] = target_item(db, record, target)
+    if unstated := [href for href in hrefs if href not in found]:
+        stated = {path_in(href): item for href, item in found.items()}
+        guesses = guessed(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
+        if isinstance(record.body, Item) and record.body.name:
+            stated.setdefault(path_in(record.body.name), record.item_id)
+        found |= {href: stated.get(path_in(href), guesses.get(href)) for href in unstated}
+    return {href: item for href, item in found.items() if item is not None}
+
+
+def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
+    """Read a version's table. An edit by an earlier program has none, and inherits it."""
+    packed = record.body.targets if isinstance(record.body, Item) else None
+    if packed is None and record.replaces:
+        earlier = (
+            one.record.body
+            for one in versions(db, record.item_id)
+            if one.shown and (one.record.time <= record.time or one.record.id in record.replaces)
+        )
+        packed = next((one.targets for one in earlier if isinstance(one, Item) and one.targets), None)
+    return unpack_targets(packed)
+
+
+def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    """Match links to the linked items by the files that they came from, which only the author knows."""
+    place = path_of(db, record.item_id)
+    if place is None:
+        return {}
+    names, ids = Names(), []
+    for cid in linked_ids(db, record):
+        if (path := path_of(db, cid)) and (source := source_at(db, path)):
+            names.call(names.add(str(path)), source.file.names)
+            ids.append(cid)
+    return {href: ids[number] for href in hrefs if (number := names.find(href, str(place))) is not None}
+
+
+def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
+    """Read the items that the first author wrote for the same readers at about the same time."""
+    first = versions(db, record.item_id)[-1].record
+    rows = db.execute(
+        f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
+        " ORDER BY abs(time - ?) LIMIT ?",
+        (first.author, record.audience, first.time, _MOST_NEIGHBOURS),
+    )
+    return current_items(db, [Cid(cid) for (cid,) in rows])
+
+
+def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
+    return tuple(
+        href for href in hrefs if href.startswith("[[") and name_in_link(href) and not names_file(href)
+    )
+
+
+def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
+    """Tell whether a reader looks a link up. A target that this machine lacks gives way to no namesake."""
+    target = item or stated or NOWHERE
+    if target != NOWHERE and is_open(target):
+        return True
+    return bool(_page_links([href])) and (target == NOWHERE or _is_deleted(db, target))
+
+
+def _is_deleted(db: sqlite3.Connection, target: bytes) -> bool:
+    deleted = "SELECT 1 FROM retracted WHERE item BETWEEN ? AND ? AND owner"
+    return db.execute(deleted, short_id_range(ShortId(_short(target)))).fetchone() is not None
+
+
+def _is_of_other_circle(db: sqlite3.Connection, target: bytes, origin: Origin) -> bool:
+    held = get(db, Cid(target)) if _is_id(target) and name_in(origin.audience) else None
+    audience = "" if held is None else held.record.audience or ""
+    return name_in(audience) is not None and audience != origin.audience
+
+
+def _is_id(target: bytes) -> bool:
+    return len(target) > HANDLE_BYTES
+
+
+def _short(target: bytes) -> bytes:
+    return short_id(Cid(target)) if _is_id(target) else target

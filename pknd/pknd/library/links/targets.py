@@ -1,0 +1,112 @@
+"""Targets of links: items named by `pkn:` ids, and files that were published."""
+
+from __future__ import annotations
+
+import os
+import re
+import sqlite3
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from pkn_protocol.control.references import ITEM_LINK
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.files.reading import stem_of_name
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.links.file_names import Names
+from pknd.storage.store.sources.imports import roots_of
+from pknd.storage.store.sources.source_files import sources_below
+
+_SCHEME = "pkn:"
+_WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
+_MOST_NAMES = 50
+"""Of one file."""
+_NAME_CHARS = 200
+_ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
+_VAULT_MARKS = (
+    ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
+    "mkdocs.yml", ".git",
+)  # fmt: skip
+"""Files and folders that programs for notes, and for sites made of notes, keep at the top of theirs."""
+
+
+def hrefs_of(captured: Captured) -> tuple[str, ...]:
+    """List the links of a captured file as written, without those into the web."""
+    found = captured.links
+    if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
+        found = links_of(without_comments(captured.text, captured.media_type))
+    return local_hrefs(found)
+
+
+def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
+    """Leave out links into the web, and those within the text."""
+    return tuple(href for href in hrefs if not href.startswith(_WEB))
+
+
+def names_of(captured: Captured) -> tuple[str, ...]:
+    """List the names by which links may call a file, besides its file name."""
+    if captured.text is None:
+        return ()
+    names = [captured.title, *captured.aliases]
+    if ":ID:" in captured.text:
+        names += [f"id:{found}" for found in _ORG_ID.findall(captured.text)]
+    stem = stem_of_name(captured.name or "")
+    plain = dict.fromkeys(" ".join(name.split())[:_NAME_CHARS] for name in names)
+    return tuple(name for name in plain if name and name not in (stem, captured.name))[:_MOST_NAMES]
+
+
+def named_item(href: str) -> Cid | None:
+    """Return the item that a `pkn:` link or a copied address names."""
+    if address := ITEM_LINK.fullmatch(href):
+        href = _SCHEME + address[1]
+    if not href.startswith(_SCHEME):
+        return None
+    try:
+        cid = parse_cid(href.removeprefix(_SCHEME).partition("#")[0])
+    except BadId:
+        return None
+    return cid if is_record_cid(cid) else None
+
+
+class PublishedNames:
+    """Index of the files that were published from the folder of a file, with the item of each."""
+
+    def __init__(self, db: sqlite3.Connection, path: Path) -> None:
+        roots = widest([*roots_of(db, path), vault_of(path) or path.parent])
+        self._names = Names(map(str, roots))
+        self._items: list[Cid] = []
+        for root in roots:
+            for source in sources_below(db, root):
+                self._names.call(self._names.add(str(source.path)), source.file.names)
+                self._items.append(source.item)
+
+    def find(self, href: str, path: Path) -> Cid | None:
+        """Find the item that a link in the file at `path` means."""
+        number = self._names.find(href, str(path))
+        return None if number is None else self._items[number]
+
+
+def vault_of(path: Path) -> Path | None:
+    """Find the top folder of the notes around a file or folder, if a program has marked it."""
+    home = Path.home()
+    for folder in path.parents:
+        if folder == home or folder == folder.parent:
+            return None
+        if any(os.path.lexists(folder / mark) for mark in _VAULT_MARKS):
+            return folder
+    return None
+
+
+def widest(folders: list[Path]) -> tuple[Path, ...]:
+    """Remove folders that lie in another one of them."""
+    return tuple(_widest(sorted(set(folders), key=lambda folder: len(folder.parts))))
+
+
+def _widest(ordered: list[Path]) -> Iterator[Path]:
+    kept: list[Path] = []
+    for folder in ordered:
+        if not any(folder.is_relative_to(one) for one in kept):
+            kept.append(folder)
+            yield folder

@@ -1,0 +1,207 @@
+"""Targets of links by title and path, among the items on this machine (SPEC, Records, Links by name)."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import sqlite3
+from itertools import takewhile
+from typing import NamedTuple
+from urllib.parse import unquote
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import MOST_LEVELS, TOP
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import name_key, wanted_target
+from pkn_protocol.values import value_class
+from pknd.library.links.file_names import FOLDER_NOTES
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, folder_key
+from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.moves import earlier_items, has_head, moved_to
+from pknd.storage.store.records.owners import owner_of
+
+_MOST_LOOKUPS = 2000
+"""For one text, which may be a stranger's."""
+_NO_NAME = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
+"""Addresses for other programs, and citations such as [[1]]."""
+_FILE = re.compile(
+    r"\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|m4a|ogg|wav|flac|mov|webm|zip|csv"
+    r"|docx?|xlsx?|pptx?|od[tsp]|epub|canvas|base)$",
+    re.IGNORECASE,
+)
+_NAMESAKES = (
+    "SELECT item, author, coalesce(audience, 'public'), head, is_file, folder, name"  # noqa: S608
+    f" FROM {NAMED} WHERE name = :name AND shown AND {NO_FEED_ENTRY}"
+    " AND instr(coalesce(folder, '/'), :above)"
+    " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+    " AND (head OR EXISTS (SELECT 1 FROM record AS now WHERE now.item = record.item AND +now.head)"
+    " OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
+    " AND (author IN (:author, :owner) OR audience = :circle"
+    " OR audience IN (SELECT circle FROM circle_member WHERE person = :author AND present)"
+    " OR :friends AND (author IN (SELECT author FROM person WHERE trust = 'trusted')"
+    " OR author IN (SELECT person FROM circle_member WHERE present)))"
+    f" ORDER BY head DESC, time, id LIMIT {MOST_NAMESAKES}"
+)
+
+
+@value_class
+class Origin:
+    """The text that a link stands in. `owner` began its item."""
+
+    author: AuthorId
+    audience: str
+    folder: str = TOP
+    owner: AuthorId | None = None
+
+    def may_name(self, audience: str) -> bool:
+        """Tell whether its record may have an item's id. Other circles and private notes stay unknown."""
+        return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
+
+
+def origin_in(db: sqlite3.Connection, record: Record) -> Origin:
+    folder = lasting_fields(db, record.item_id).path or TOP
+    return Origin(record.author, record.audience or PUBLIC, folder, owner_of(db, record.item_id))
+
+
+class Namesake(NamedTuple):
+    """A version that has a name."""
+
+    item: Cid
+    author: AuthorId
+    audience: str
+    is_current: bool
+    is_file: bool
+    folder: str | None
+    name: str
+
+
+def name_in_link(href: str, folder: str = TOP) -> str:
+    """Return the title or path that a link names, else "". A whole path begins with a slash."""
+    if _NO_NAME.match(href):
+        return ""
+    is_wiki = href.startswith("[[")
+    written = _without_label(href) if is_wiki else href.partition("?")[0]
+    # In "C# basics" the sign begins no heading.
+    name = re.split(r"#(?=[^\s#])" if is_wiki else "#", written)[0].strip()
+    if not name or (is_wiki and not name.startswith(("./", "../"))):
+        return name
+    return posixpath.normpath(posixpath.join(folder, name if is_wiki else unquote(name)))
+
+
+def names_file(href: str) -> bool:
+    """Tell whether a link means a picture or another attachment."""
+    return _FILE.search(name_in_link(href)) is not None
+
+
+class Titles:
+    """The items that the links of one text can mean: those of its writers and of their circles.
+
+    `friends`: also those of the user's trusted people and colleagues, who differ from machine to machine.
+    """
+
+    def __init__(self, db: sqlite3.Connection, origin: Origin, *, friends: bool = False) -> None:
+        self._db = db
+        self.origin = origin
+        self._circle = origin.audience if name_in(origin.audience) else None
+        self._scope = {
+            "author": origin.author,
+            "owner": origin.owner,
+            "circle": self._circle,
+            "friends": friends,
+        }
+        self._folders = folder_key(origin.folder).split("/")
+        self._namesakes: dict[tuple[str, str], list[Namesake]] = {}
+        self._lookups = 0
+
+    def find(self, href: str) -> Namesake | None:
+        """Find the item that a link means."""
+        if not (name := name_in_link(href, self.origin.folder)):
+            return None
+        readings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
+        readings += [f"{name.rstrip('/')}/{index}" for index in FOLDER_NOTES]
+        return next(filter(None, map(self.called, dict.fromkeys(map(name_key, readings)))), None)
+
+    def called(self, key: str) -> Namesake | None:
+        """Find the item whose folders and name end in `key`."""
+        self._lookups += 1
+        if self._lookups > _MOST_LOOKUPS:
+            return None
+        # A title may have a slash of its own.
+        found = (one for name in _endings(key) for one in self._named(name, key.removesuffix(name)))
+        return min((one for one in found if self._fits(one, key)), key=self._rank, default=None)
+
+    def is_in_several_folders(self, name: str) -> bool:
+        return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
+
+    def _named(self, name: str, above: str = "") -> list[Namesake]:
+        """List the versions with a name, in folders that contain `above`: each folder may have a README."""
+        if (name, above) not in self._namesakes:
+            rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
+            found = (self._present(Namesake(*row)) for row in rows.fetchall())
+            self._namesakes[name, above] = list(filter(None, found))
+        return self._namesakes[name, above]
+
+    def _present(self, one: Namesake) -> Namesake | None:
+        """Lead an old name on to the item that took the place of its own."""
+        if one.is_current or has_head(self._db, one.item):
+            return one
+        head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
+        new = self._db.execute(head, (moved_to(self._db, one.item),)).fetchone()
+        return None if new is None else one._replace(item=new[0], audience=new[1])
+
+    def _fits(self, one: Namesake, key: str) -> bool:
+        if not key.startswith("/") or key == one.name:
+            return f"{one.folder or TOP}{one.name}".endswith(f"/{key}")
+        # Every collection has a /README.
+        is_beside = one.audience == self._circle or self._is_writers(one)
+        return is_beside and one.folder is not None and one.folder + one.name == key
+
+    def _is_writers(self, one: Namesake) -> bool:
+        return one.author in (self.origin.author, self.origin.owner)
+
+    def _rank(self, one: Namesake) -> tuple[int, ...]:
+        is_outside = one.audience != self._circle
+        folders = (one.folder or TOP).split("/")
+        return (
+            is_outside,
+            not self.origin.may_name(one.audience),
+            is_outside and not self._is_writers(one),
+            not one.is_current,
+            one.audience != self.origin.audience,
+            -sum(takewhile(bool, map(str.__eq__, folders, self._folders))),
+            not one.is_file,
+            len(folders),
+        )
+
+
+def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
+    """List the texts that link to an item without its id, mostly because they were written before it."""
+    names = (
+        "SELECT DISTINCT coalesce(folder, '') || name FROM record CROSS JOIN item_name"
+        " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?"
+    )
+    paths = [row for one in (item, *earlier_items(db, item)) for row in db.execute(names, (one, most))]
+    found: dict[Cid, Held] = {}
+    for key in sorted({key for (path,) in paths for key in _endings(path)}):
+        rows = db.execute(
+            f"SELECT {COLUMNS} FROM link CROSS JOIN record ON record.rowid = link.record"  # noqa: S608
+            f" WHERE target = ? AND item <> ? AND {VISIBLE} ORDER BY {BY_KNOWN} DESC, time DESC LIMIT ?",
+            (wanted_target(key), item, most - len(found)),
+        ).fetchall()
+        for held in map(held_of_row, rows):
+            meant = Titles(db, origin_in(db, held.record)).called(key)
+            if meant is not None and meant.item == item:
+                found[held.record.item_id] = held
+    return list(found.values())
+
+
+def _without_label(href: str) -> str:
+    return href[2:-2].partition("|")[0].rstrip("\\").strip()
+
+
+def _endings(path: str) -> list[str]:
+    parts = path.rsplit("/", MOST_LEVELS + 1)
+    return ["/".join(parts[at:]) for at in range(len(parts))]

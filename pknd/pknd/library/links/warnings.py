@@ -1,0 +1,68 @@
+"""Warnings about links that will not work for the readers of a text."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.rosters import name_in
+from pknd.library.links.tables import comment_targets
+from pknd.library.links.titles import Origin, name_in_link, origin_in
+from pknd.library.references import current_version
+from pknd.social.trust.audiences import readers_in_words, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.owners import owner_of
+
+_MOST_NAMED = 5
+
+
+def link_warnings(
+    db: sqlite3.Connection, view: PeopleView, origin: Origin, targets: Iterable[Cid], missing: Sequence[str]
+) -> tuple[str, ...]:
+    """Name the linked items that have fewer readers, and the pages that do not exist."""
+    narrower: dict[str, list[str]] = {}
+    for cid in dict.fromkeys(targets):
+        held = current_version(db, cid)
+        if held and isinstance(held.record.body, Item) and (only := _fewer(db, view, origin, held.record)):
+            narrower.setdefault(only, []).append(held.record.body.title)
+    warnings = [
+        f"some readers may not be able to open {_some(titles)}:"
+        f" {'they are' if titles[1:] else 'it is'} for {only}"
+        for only, titles in narrower.items()
+    ]
+    if names := list(dict.fromkeys(map(name_in_link, missing))):
+        warnings.append(f"no page is called {_some(names)} yet; a link works as soon as its page exists")
+    return tuple(warnings)
+
+
+def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, text: str) -> tuple[str, ...]:
+    """Warn of the links in the user's comment on an item."""
+    targets, missing = comment_targets(db, about, view.me, text)
+    return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
+
+
+def _fewer(db: sqlite3.Connection, view: PeopleView, origin: Origin, target: Record) -> str | None:
+    """Name the readers of a target, unless all readers of the text are among them."""
+    audience, owner = target.audience or PUBLIC, owner_of(db, target.item_id) or target.author
+    writer = origin.owner or origin.author
+    if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):
+        return None
+    # Each person has trusted people of their own, and only the user's are known here.
+    are_known = origin.audience != PUBLIC and (writer == view.me or name_in(origin.audience) is not None)
+    if owner != view.me and name_in(audience) is None:
+        if are_known and view.readers(origin.audience) <= {owner}:
+            return None
+        name = view.name(owner)[0]
+        return f"people whom {name} trusts" if audience == TRUSTED else f"{name} and you"
+    if are_known and not widens(audience, origin.audience, view):
+        return None
+    return "people whom you trust" if audience == TRUSTED else readers_in_words(view, audience)
+
+
+def _some(names: Sequence[str]) -> str:
+    more = f" and {len(names) - _MOST_NAMED} more" if names[_MOST_NAMED:] else ""
+    return ", ".join(f'"{name}"' for name in names[:_MOST_NAMED]) + more

@@ -1,0 +1,1 @@
+"""Drafts, and the publisher that signs, seals and stores them."""

@@ -1,0 +1,130 @@
+"""Attachments: own pictures and files whose readers are those of the notes that show them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator
+
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.values import value_class
+from pknd.social.trust.audiences import at_most, widens
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import Held, backlinks, versions
+from pknd.storage.store.records.places import is_marked_attached
+from pknd.storage.store.sources.folders import followed_folders
+from pknd.storage.store.sources.imports import imported_together
+from pknd.storage.store.sources.source_files import sources_of
+from pknd.storage.store.sources.standalone import is_standalone
+
+MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
+"""Files with these suffixes are notes of their own, whoever links to them."""
+_MOST_NOTES = 10_000
+
+
+@value_class
+class Attachment:
+    """Attachment of a retracted note. `now` is its audience from then on, None if it is retracted too.
+    `notes` still show it, unless it `is_standalone`."""
+
+    held: Held
+    item: Item
+    now: str | None
+    notes: tuple[Held, ...] = ()
+    is_standalone: bool = False
+
+    @property
+    def audience(self) -> str:
+        return self.held.record.audience or PUBLIC
+
+
+def attachments_of(
+    db: sqlite3.Connection, retracted: Collection[Cid], people: PeopleView
+) -> list[Attachment]:
+    """Decide what becomes of the attachments of some items; an attachment may show another one."""
+    gone, waiting = set(retracted), list(retracted)
+    found: dict[Cid, Attachment] = {}
+    while waiting:
+        own = [one.record for one in versions(db, waiting.pop()) if one.record.author == people.me]
+        for held, item in _shown_by(db, own, gone):
+            cid, audience = held.record.item_id, held.record.audience or PUBLIC
+            # All named items are in `gone` from the start, so only a retracted attachment changes an answer.
+            if cid in found and not found[cid].is_standalone and own[0].item_id not in found:
+                continue
+            if not _came_with(db, cid, item, own[0].item_id):
+                found[cid] = Attachment(held, item, audience, is_standalone=True)
+                continue
+            notes = tuple(
+                one
+                for one in backlinks(db, cid, most=_MOST_NOTES)
+                if one.record.item_id not in gone and _counts(one.record, audience, people)
+            )
+            now = (
+                _narrowed(audience, {one.record.audience or PUBLIC for one in notes}, people)
+                if notes
+                else None
+            )
+            found[cid] = Attachment(held, item, now, notes)
+            if now is None:
+                gone.add(cid)
+                waiting.append(cid)
+    return list(found.values())
+
+
+def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
+    """Find the audience for the notes that are left. No reader is added, and no note loses its picture."""
+    now = at_most(audience, showing)
+    serves_all = not any(widens(now, one, people) for one in showing)
+    return now if serves_all and not widens(audience, now, people) else audience
+
+
+def _shown_by(
+    db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
+) -> Iterator[tuple[Held, Item]]:
+    """Yield the own files that any version of a note links to."""
+    targets: dict[Cid, str] = {}
+    for record in note:
+        if isinstance(body := record.body, Item) and body.payload is not None:
+            origin = () if body.derived_from is None else body.links[:1]
+            targets |= {cid: body.payload.type for cid in linked_ids(db, record) if cid not in origin}
+    for cid, note_type in targets.items():
+        held = None if cid in but else next((one for one in versions(db, cid) if one.head), None)
+        if (
+            held is None
+            or held.record.author != note[0].author
+            or not isinstance(item := held.record.body, Item)
+        ):
+            continue
+        if (
+            item.payload is not None
+            and item.payload.type not in ("text/markdown", note_type)
+            and item.name
+            and not item.name.lower().endswith(MARKUP)
+        ):
+            yield held, item
+
+
+def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
+    """Tell whether a file is known to be an attachment. In doubt it is none: a retraction is for good."""
+    if is_standalone(db, file):
+        return False
+    if is_marked_attached(db, file):
+        return True
+    # Earlier programs wrote no such field.
+    if imported_together(db, file, note):
+        return True
+    # In a followed folder a pasted picture comes to rest before its note does.
+    is_picture = item.payload is not None and item.payload.type.startswith("image/")
+    return is_picture and any(
+        all(any(one.path.is_relative_to(folder.path) for one in sources_of(db, cid)) for cid in (file, note))
+        for folder in followed_folders(db)
+    )
+
+
+def _counts(note: Record, audience: str, people: PeopleView) -> bool:
+    """Tell whether a note keeps a file: an own one, or a colleague's in the file's circle."""
+    return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

@@ -1,0 +1,108 @@
+"""Bookmarks that are published again: the same address is the same item."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, CaptureError, ItemKind
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.network.contents.content import read_whole
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, Held, get_row
+
+_NOTE = "text/markdown"
+
+
+def bookmark(url: str, note: str | None, title: str | None) -> Captured:
+    """Capture a web address with a note in Markdown.
+
+    Raises:
+        CaptureError: it is no web address, or the note's front matter cannot be read.
+    """
+    if not url.lower().startswith(("http://", "https://")):
+        raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
+    data = note.encode("utf-8") if note else None
+    readers = read_front_matter(note or "").readers
+    return Captured(
+        kind=ItemKind.BOOKMARK,
+        title=title or address_title(url),
+        media_type=_NOTE,
+        text=note or "",
+        excerpt=(note or "") + "\n" + url,
+        data=data,
+        size=len(data or b""),
+        url=url,
+        audience=readers.audience,
+        circle=readers.circle,
+    )
+
+
+def address_title(url: str) -> str:
+    """Make the title of a bookmark that has none."""
+    return url.partition("://")[2].rstrip("/")
+
+
+def own_bookmark(
+    db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
+) -> Held | None:
+    """Find the newest own bookmark of an address, preferably for that audience; None if there is none."""
+    rows = db.execute(
+        # Most records are told apart by their bytes, without being decoded.
+        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"  # noqa: S608
+        f" AND {NO_FEED_ENTRY}"
+        " ORDER BY time DESC, rowid DESC",
+        (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace")),
+    ).fetchall()
+    found = [held for (row,) in rows if (held := get_row(db, row)) is not None and _is_of(held, url)]
+    return next(
+        (one for one in found if audience == (one.record.audience or PUBLIC)), next(iter(found), None)
+    )
+
+
+def is_feed_entry(db: sqlite3.Connection, held: Held) -> bool:
+    """Tell whether an item came from a feed."""
+    query = f"SELECT 1 FROM record WHERE rowid = ? AND NOT ({NO_FEED_ENTRY})"  # noqa: S608
+    return db.execute(query, (held.rowid,)).fetchone() is not None
+
+
+def _is_of(held: Held, url: str) -> bool:
+    item = held.record.body
+    # A page may have an address as well; its content is no note.
+    return isinstance(item, Item) and item.url == url and (item.payload is None or item.payload.type == _NOTE)
+
+
+def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
+    """Read the note of a bookmark.
+
+    Raises:
+        DomainError: it is not to be read here.
+    """
+    if item.payload is None:
+        return ""
+    try:
+        return read_whole(db, files, item.payload).decode("utf-8", errors="replace")
+    except (LookupError, ValueError, OriginalChanged) as error:
+        raise DomainError(
+            ErrorCode.UNREACHABLE,
+            "the note of this bookmark is no longer readable here",
+            "get its content again: a peer may have it",
+        ) from error
+
+
+def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
+    """Make the next version of a bookmark, which keeps its fields. `is_new`: the note has changed."""
+    return replace(
+        bookmark(item.url or "", note, item.title),
+        kind=ItemKind(before.record.kind),
+        name=item.name,
+        tags=item.tags,
+        lang=None if is_new and item.page_sketch is None else item.lang,
+        dated=before.record.dated,
+    )

@@ -1,0 +1,71 @@
+"""The fields of an item from captured content: bounded, analysed, with a sketch."""
+
+from __future__ import annotations
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Payload
+from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES, Captured
+from pknd.formats.capture.fields.language import language_note
+from pknd.formats.capture.syntax.comments import comment_spans
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.library.publishing.analysis import Analysed, Wording
+
+_MOST_BYTES_A_CODE_POINT = 4
+
+
+def wording_of(captured: Captured, default_lang: str) -> Wording:
+    """Select the parts of a captured item that analysis reads: at most 4 MiB of its text."""
+    text = None if captured.text is None else analysed_part(captured.text)
+    return Wording(
+        captured.title, text, captured.excerpt, captured.media_type, captured.url, captured.lang, default_lang
+    )
+
+
+def notes_on(captured: Captured) -> tuple[str, ...]:
+    """Describe in words what the user should know about a captured item."""
+    notes = list(captured.warnings)
+    if captured.missing_text is not None:
+        notes.append(captured.missing_text)
+    if (note := language_note(captured.lang)) is not None:
+        notes.append(note)
+    if len(captured.tags) > limits.TAGS:
+        notes.append(f"it has {len(captured.tags)} tags; only the first {limits.TAGS} are kept")
+    return (*notes, *note_on_hidden(len(comment_spans(captured.text or "", captured.media_type))))
+
+
+def note_on_hidden(count: int) -> tuple[str, ...]:
+    """Tell the user that others do not get the comments of a text."""
+    if count == 1:
+        return ("its hidden comment stays on your machines",)
+    return (f"its {count} hidden comments stay on your machines",) if count else ()
+
+
+def analysed_part(text: str) -> str:
+    """Cut a text to the part that analysis reads: its first 4 MiB of UTF-8 (SPEC, Text)."""
+    if len(text) <= ANALYSED_TEXT_BYTES // _MOST_BYTES_A_CODE_POINT:
+        return text
+    return text.encode("utf-8", errors="replace")[:ANALYSED_TEXT_BYTES].decode("utf-8", errors="ignore")
+
+
+def item_body(
+    captured: Captured,
+    analysed: Analysed,
+    *,
+    payload: Payload | None,
+    links: tuple[Cid, ...] = (),
+    derived_from: Cid | None = None,
+) -> Item:
+    """Make the signed fields of an item; cut long texts at a character, and leave out surplus tags."""
+    return Item(
+        title=analysed.title,
+        tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in captured.tags)[: limits.TAGS],
+        lang=analysed.lang,
+        excerpt=analysed.excerpt,
+        sketch=analysed.packed,
+        payload=payload,
+        derived_from=derived_from,
+        links=links[: limits.LINKS],
+        url=captured.url,
+        name=clipped(captured.name, limits.NAME_BYTES) if captured.name else None,
+    )

@@ -1,0 +1,559 @@
+"""Writer of own records: analyses, signs, seals, stores and announces them."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import BadEncoding, Value
+from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.fields import RecordError
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import Insertion, hidden_fields
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Body, Item, Record, Unknown
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.text.sketch import Sketch
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.media.reader import MediaReader
+from pknd.library.contents.hidden_comments import for_others
+from pknd.library.contents.media_texts import described, keep_text
+from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, same_payload
+from pknd.library.links.mentions import with_known_mentions, with_mentions
+from pknd.library.links.tables import (
+    Targets,
+    handle_of,
+    next_targets,
+    with_targets,
+    with_titles,
+)
+from pknd.library.links.targets import hrefs_of
+from pknd.library.links.titles import Origin
+from pknd.library.publishing.analysis import Analysed, analyse_items
+from pknd.library.publishing.drafts import item_body, wording_of
+from pknd.library.publishing.web_pages import with_page, with_page_of
+from pknd.library.versions.editors import becomes_page
+from pknd.social.circles.team_keys import circle_key, last_key
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.people.service import People
+from pknd.social.trust.former_readers import ingest_own
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED, current_epoch, known_epoch
+from pknd.social.trust.view import PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
+from pknd.storage.store.contents.copied_files import put_copy, write_copy
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.ingest import Outcome, Status, ingest
+from pknd.storage.store.records.lasting import Lasting, lasting_fields
+from pknd.storage.store.records.moves import MOVED
+from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.places import ATTACHED
+from pknd.storage.store.records.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.versions import head_times
+from pknd.storage.store.social.teams import (
+    known_circle,
+)
+from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
+from pknd.storage.store.sources.web_pages import put_page
+
+
+@value_class
+class Draft:
+    """Item to write; `item` and `replaces` are set for a later version. `traces`: what a camera wrote into a
+    picture or a film stays in it."""
+
+    captured: Captured
+    audience: str
+    item: Cid | None = None
+    replaces: tuple[Cid, ...] = ()
+    links: tuple[Cid, ...] = ()
+    source: SourceFile | None = None
+    """The file that it comes from."""
+    moved_from: Path | None = None
+    """Where that file lay before."""
+    traces: bool = False
+    same_as: Record | None = None
+    """The version whose content it has, where that is no text."""
+    derived_from: Cid | None = None
+    """The version that it is a cutting of."""
+    expires: int | None = None
+    """When it is deleted everywhere, in ms since 1970."""
+    page: str = ""
+    """The text of a bookmark's page, just fetched."""
+    targets: Targets | None = None
+    """The targets of the text's links, where an import has found them. They are added to `links`."""
+    handle: bytes | None = None
+    """Its name in texts that were signed before it."""
+    written_at: Path | None = None
+    """The file from which its links lead, if that is not the item's own."""
+    is_attached: bool = False
+    """It is a new item, published because a note shows it."""
+    path: str | None = None
+    """Its folder. This and the next two fields stay as the item has them, unless they are given."""
+    was: tuple[Cid, ...] = ()
+    editors: str | None = None
+    is_by_others: bool = False
+    """Other people wrote some of it, so its new links must not find the user's files."""
+    is_notice: bool = False
+    """It is the last version of an item that has moved."""
+
+    def parted(self) -> tuple[Captured, Sequence[Insertion]]:
+        """Return the content for the audience, and the comments that stay home; as `for_others`."""
+        return (self.captured, ()) if self.audience == PRIVATE else for_others(self.captured)
+
+    @property
+    def content(self) -> Captured:
+        """The content to analyse; blocking."""
+        return self.parted()[0]
+
+
+@value_class
+class Made:
+    """`record` is what people cite; `wire` what travels (the same, or the sealed record around it)."""
+
+    record: Record
+    wire: Record
+    plan: PlannedPayload | None
+    draft: Draft
+    sketch: Sketch | None
+    hidden: Sequence[Insertion] = ()
+
+
+class Publisher:
+    """The way of all own records to the disk and to others.
+
+    `announce` gets the records that travel, after they are on disk. `check_room` raises DomainError where so
+    many bytes would not fit; threads call it.
+    """
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: People,
+        media: MediaReader,
+        *,
+        announce: Callable[[Sequence[Record]], None],
+        check_room: Callable[[int], None],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._config = config
+        self._announce = announce
+        self._check_room = check_room
+        self._media = media
+
+    async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
+        """Write items; returns when all are on disk.
+
+        Raises:
+            CaptureError: a file cannot be read. DomainError: a record would be invalid, or no room.
+        """
+        epochs = {name: await self.epoch(name) for name in {d.audience for d in drafts} - {PUBLIC}}
+        made = await asyncio.to_thread(self.make_all, drafts, epochs)
+        await self.write(made)
+        return made
+
+    def check_room(self, made: Sequence[Made]) -> None:
+        """Before `write`; blocking, for a thread of the caller.
+
+        Raises:
+            DomainError: the volume has no room for it.
+        """
+        self.check_bytes(sum(_bytes_needed(one) for one in made))
+
+    def check_bytes(self, size: int) -> None:
+        """Check the room for so many bytes; blocking.
+
+        Raises:
+            DomainError: the volume has no room for them.
+        """
+        self._check_room(size)
+
+    @property
+    def people(self) -> PeopleView:
+        """The people and circles for whom one can publish."""
+        return self._people.view
+
+    @property
+    def default_lang(self) -> str:
+        return self._config.config.lang
+
+    @property
+    def keep_metadata(self) -> bool:
+        return self._config.config.keep_metadata
+
+    def described(self, captured: Captured) -> Captured:
+        """Add what a recording, a film or a document says of itself; blocking, for a thread of the caller."""
+        return described(captured, self._media)
+
+    def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
+        """Make what `write` takes; blocking, for a thread of the caller. `epochs`: keys of the audiences that
+        are not public.
+
+        Raises:
+            CaptureError, DomainError: as `make` and `check_room` do.
+        """
+        drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
+        analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
+        made = [
+            self.make(draft, one, epochs.get(draft.audience))
+            for draft, one in zip(drafts, analysed, strict=True)
+        ]
+        self.check_room(made)
+        return made
+
+    def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
+        """Sign and seal; blocking, for a thread of the caller. `epoch`: of an audience that is not public.
+
+        Raises:
+            CaptureError: the file cannot be read. DomainError: the record would be invalid.
+        """
+        captured, hidden = draft.parted()
+        traces = draft.traces or draft.audience == PRIVATE or self._config.config.keep_metadata
+        plan = (
+            plan_payload(
+                captured, sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces
+            )
+            if draft.same_as is None
+            else same_payload(draft.same_as)
+        )
+        payload = None if plan is None else plan.payload
+        body: Item = item_body(
+            captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
+        )
+        body = self._with_links(self._with_page(self._with_lasting(body, draft), draft), draft)
+        body = with_mentions(body, captured, draft.audience, self.people)
+        if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
+            body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
+        audience = None if epoch is None else draft.audience
+        record, wire = self._sign(
+            captured.kind.value,
+            body,
+            audience,
+            epoch,
+            draft.item,
+            draft.replaces,
+            captured.dated,
+            draft.expires,
+            extra={ATTACHED: True} if draft.is_attached else {MOVED: True} if draft.is_notice else None,
+        )
+        return Made(record, wire, plan, draft, analysed.sketch, hidden)
+
+    def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
+        """Sign another version's fields, with the lasting ones of a draft; otherwise as `make`."""
+        kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
+        signed = self._sign(
+            kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
+        )
+        return Made(*signed, None, draft, None)
+
+    async def write(
+        self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
+    ) -> None:
+        """Store what was made and has room, in one transaction, and announce it. `along` is done in the same
+        transaction."""
+        now, near, files = self._env.now(), self._people.view.near, self._env.store.files
+        large = [
+            (cid, block)
+            for one in made
+            if one.plan is not None
+            for cid, block in one.plan.blocks
+            if len(block) > IN_ROW_BYTES
+        ]
+        for cid, block in large:
+            # Synced in a thread of their own: the writer's is for everybody.
+            await asyncio.to_thread(files.write, cid, block)
+        for one in made:
+            if one.plan is not None and one.plan.is_copied and one.plan.reference is not None:
+                await asyncio.to_thread(write_copy, files, _own_file(one.plan.reference))
+
+        arrivals = [_arrival(one) for one in made]
+        hidden = await self._sign_hidden([(one.record, one.hidden) for one in made if one.hidden])
+
+        def work(db: sqlite3.Connection) -> None:
+            for one in made:
+                if one.draft.page:
+                    # First, so that the index finds it.
+                    put_page(db, one.record.item_id, one.draft.page)
+            outcomes = ingest_many(db, arrivals, now=now, near=near)
+            blocks: list[tuple[Cid, bytes, int]] = []
+            for one, outcome in zip(made, outcomes, strict=True):
+                _expect_added(outcome, one.record)
+                if one.plan is not None:
+                    blocks += [(cid, block, outcome.rowid) for cid, block in one.plan.blocks]
+                    if one.plan.same_as is not None:
+                        share_blocks(db, one.plan.same_as, record=outcome.rowid)
+                    if (own := one.plan.reference) is not None:
+                        if one.plan.is_copied:
+                            put_copy(db, files, _own_file(own), record=outcome.rowid)
+                        else:
+                            put_own_file(db, _own_file(own), record=outcome.rowid)
+            put_blocks(db, files, blocks)
+            for one, outcome in zip(made, outcomes, strict=True):
+                keep_text(db, outcome.rowid, one.record, one.draft.captured)
+            _put_hidden(db, hidden, now)
+            for one in made:
+                if one.draft.source is not None and one.draft.moved_from is not None:
+                    move_source(db, one.draft.moved_from, one.draft.source.path)
+            put_sources(db, [source for one in made if (source := _source(one)) is not None])
+            if along is not None:
+                along(db)
+
+        await self._env.store.write(work)
+        self._announce([*(one.record for one in hidden), *(one.wire for one in made)])
+
+    async def write_record(
+        self,
+        kind: str,
+        body: Body,
+        *,
+        audience: str | None = None,
+        item: Cid | None = None,
+        replaces: tuple[Cid, ...] = (),
+        along: Callable[[sqlite3.Connection], object] | None = None,
+        hidden: Sequence[Insertion] = (),
+        extra: dict[str, Value] | None = None,
+    ) -> tuple[Record, Outcome]:
+        """Write a record that has no payload: a profile, a vouch, a retraction.
+
+        `along` is done in the same transaction, so that neither is there without the other. `hidden` are the
+        comments that were taken out of its text, `extra` the fields of a kind that has no class.
+        """
+        # What was written into a circle can be taken back by somebody who has left it.
+        has_left = kind == "retraction"
+        epoch = (
+            None if audience in (None, PUBLIC) else await self.epoch(audience or TRUSTED, has_left=has_left)
+        )
+        record, wire = await asyncio.to_thread(
+            self._sign, kind, body, audience, epoch, item, replaces, None, extra=extra
+        )
+        kept = await self._sign_hidden([(record, hidden)] if hidden else [])
+        now, near = self._env.now(), self._people.view.near
+
+        def work(db: sqlite3.Connection) -> tuple[Outcome, list[Record]]:
+            outcome, travelling = ingest_own(db, self._env, record, wire, near=near)
+            _put_hidden(db, kept, now)
+            if along is not None:
+                _expect_added(outcome, record)
+                along(db)
+            return outcome, travelling
+
+        outcome, travelling = await self._env.store.write(work)
+        _expect_added(outcome, record)
+        self._announce([*(one.record for one in kept), *travelling])
+        return record, outcome
+
+    def announce_wire(self, records: Sequence[Record]) -> None:
+        """Announce records that another service has stored."""
+        self._announce(records)
+
+    async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
+        """Get the key that seals records for an audience now; make it and its grants if there is none.
+
+        `has_left`: a circle counts also if the user has left it or was removed.
+        """
+        # Mostly there is one, and reading need not wait for what is being written.
+        known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
+        if known is not None:
+            return known
+        if name_in(audience) is not None:
+            made = await self._env.store.write(lambda db: TeamWriter(db, self._env, audience).key())
+            await self._people.circles_changed(())
+            return made
+        members = self._people.view.readers(audience)
+        epoch, grants = await self._env.store.write(
+            lambda db: current_epoch(db, self._env, audience, members)
+        )
+        if grants and audience != PRIVATE:
+            self._announce(grants)
+        return epoch
+
+    def known_epoch(
+        self, db: sqlite3.Connection, audience: str, *, has_left: bool = False
+    ) -> EpochKey | None:
+        """Read the key that `epoch` gives; None where it has to be made."""
+        if name_in(audience) is not None:
+            # Its epochs begin when its members change.
+            return _circle_key(db, self._people.view, audience, has_left=has_left)
+        return known_epoch(db, self._env.keys.author, audience)
+
+    def _with_lasting(self, body: Item, draft: Draft) -> Item:
+        item = draft.item
+        old = Lasting() if item is None else self._env.store.read_now(lambda db: lasting_fields(db, item))
+        is_for_friends = (draft.captured.kind, draft.audience) == (ItemKind.PAGE, TRUSTED)
+        if is_for_friends and self._env.store.read_now(lambda db: becomes_page(db, item)):
+            old = replace(old, editors=self._env.keys.device.hex())
+        return replace(
+            body, path=draft.path or old.path, was=draft.was or old.was, editors=draft.editors or old.editors
+        )
+
+    def _with_links(self, body: Item, draft: Draft) -> Item:
+        hrefs, item = hrefs_of(draft.captured), draft.item
+
+        def find(db: sqlite3.Connection) -> Targets:
+            path = draft.written_at if draft.source is None else draft.source.path
+            before = filter(None, (*draft.replaces, draft.derived_from))
+            stated = draft.targets or next_targets(
+                db, hrefs, path or (path_of(db, item) if item and not draft.is_by_others else None), before
+            )
+            origin = Origin(
+                self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
+            )
+            return with_titles(
+                db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
+            )
+
+        read = self._env.store.read_now
+        if handle := draft.handle if item is None else read(lambda db: handle_of(db, item)):
+            body = replace(body, handle=handle)
+        if draft.targets and NOWHERE not in draft.targets.values():
+            return with_targets(body, draft.targets, item)
+        return with_targets(body, read(find), item) if hrefs else body
+
+    def _with_page(self, item: Item, draft: Draft) -> Item:
+        if draft.page:
+            return with_page(item, draft.page)
+        if item.url is None or not draft.replaces:
+            return item
+        return self._env.store.read_now(lambda db: with_page_of(db, item, draft.replaces[0]))
+
+    async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
+        """Seal the comments of texts for the user's own devices."""
+        if not texts:
+            return []
+        epoch = await self.epoch(PRIVATE)
+        signed = (
+            self._sign(HIDDEN, Unknown(), PRIVATE, epoch, one.item_id, (), None, one.expires, extra=fields)
+            for one, insertions in texts
+            for fields in hidden_fields(one.id, insertions)
+        )
+        return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
+
+    def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
+        """Date a version after those that stay current beside it, since readers see the newest."""
+        now = self._env.now()
+        heads = self._env.store.read_now(lambda db: head_times(db, item))
+        # Readers would hide a version that is further ahead.
+        return max(
+            [now, *(time + 1 for cid, time in heads if cid not in replaces and time < now + MOST_AHEAD_MS)]
+        )
+
+    def _sign(
+        self,
+        kind: str,
+        body: Body,
+        audience: str | None,
+        epoch: EpochKey | None,
+        item: Cid | None,
+        replaces: tuple[Cid, ...],
+        dated: int | None,
+        expires: int | None = None,
+        *,
+        extra: dict[str, Value] | None = None,
+    ) -> tuple[Record, Record]:
+        keys = self._env.keys
+        try:
+            record = sign_record(
+                author=keys.author,
+                key=keys.device_key,
+                time=self._time_after(item, replaces)
+                if isinstance(body, Item) and item is not None
+                else self._env.now(),
+                kind=kind,
+                body=body,
+                audience=None if epoch is None else audience,
+                item=item,
+                replaces=replaces,
+                dated=dated,
+                expires=expires,
+                extra=extra,
+            )
+            if epoch is None:
+                return record, record
+            nonce = self._env.random_bytes(NONCE_BYTES)
+            return record, seal_record(record, epoch=epoch, key=keys.device_key, nonce=nonce)
+        except (RecordError, BadEncoding) as error:
+            raise DomainError(
+                ErrorCode.NOT_CAPTURED, f"this cannot be published: {error}", "shorten or change it"
+            ) from error
+
+
+def _circle_key(
+    db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
+) -> EpochKey | None:
+    """Get the key that the members of a named circle write under; None where it has to be made.
+
+    Raises:
+        DomainError: the user is not in the circle.
+    """
+    if audience in view.circles:
+        return circle_key(db, view.circles[audience])
+    circle = known_circle(db, audience) if has_left else None
+    epoch = None if circle is None else last_key(db, circle)
+    if epoch is None:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"you are not in the circle {name_in(audience)!r}",
+            NextStep(Step.LIST_CIRCLES),
+        )
+    return epoch
+
+
+def _arrival(made: Made) -> Arrival:
+    inner = None if made.wire is made.record else made.record
+    return Arrival(made.wire, inner, made.sketch, complete=made.plan is not None)
+
+
+def _put_hidden(db: sqlite3.Connection, hidden: Sequence[Arrival], now: int) -> None:
+    for one in hidden:
+        _expect_added(ingest(db, one.record, now=now, inner=one.inner), one.cited)
+
+
+def _own_file(own: FileReference) -> OwnFile:
+    return OwnFile(own.path, own.size, own.mtime_ns, own.key, own.chunks, own.pieces)
+
+
+def _source(made: Made) -> Source | None:
+    if made.draft.source is None:
+        return None
+    return Source(made.draft.source, made.record.item_id, made.record.id)
+
+
+def _bytes_needed(made: Made) -> int:
+    # The record, its index entries and its pages in the log of the database take about twice its bytes again.
+    blocks = () if made.plan is None else made.plan.blocks
+    copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
+    size = 0 if copied is None else copied.size
+    size += 3 * sum(len(text) for _, text in made.hidden)
+    return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size + len(made.draft.page)
+
+
+def _expect_added(outcome: Outcome, record: Record) -> None:
+    if outcome.status is Status.RETRACTED:
+        raise DomainError(ErrorCode.RETRACTED, "the item was retracted", "publish it as a new item")
+    if outcome.reason == DEVICE_REMOVED:
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this machine was removed from your devices",
+            "stop the daemon, and start it with --new-key",
+        )
+    if outcome.status not in (Status.ADDED, Status.KNOWN):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
+            "check this machine's clock",
+        )

@@ -1,0 +1,74 @@
+"""New files of a text: signed first, named in the text by their ids, and stored once the text is accepted."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import PurePosixPath
+from urllib.parse import unquote
+
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
+
+_STEM_BYTES, _SUFFIX_CHARS = 160, 16
+"""Of a name that every file system takes."""
+_FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
+_EMBEDDING = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
+_WORDS_CHARS = 1000
+
+
+def file_name(link: FoundLink) -> str:
+    """Return the file that a link names, as it is written."""
+    if link.form is LinkForm.WIKI:
+        return link.target[2:-2].partition("|")[0].rstrip("\\ ")
+    return link.target
+
+
+def names_in(text: str) -> set[str]:
+    """Collect all that the links of a text may call a file."""
+    names = {file_name(link) for link in found_links(text)}
+    return names | {unquote(name) for name in names}
+
+
+def embedded_names(text: str) -> list[str]:
+    """List the files that a text shows in place."""
+
+    def is_embedded(link: FoundLink) -> bool:
+        if link.form is LinkForm.INLINE:
+            return bool(_EMBEDDING.search(text, max(link.at - _WORDS_CHARS, 0), link.at))
+        return text.startswith("![[", link.at - 1) or text.startswith("<img", link.at)
+
+    return list(dict.fromkeys(file_name(link) for link in found_links(text) if is_embedded(link)))
+
+
+def hidden_names(text: str) -> set[str]:
+    """Collect the files that only hidden comments link to. They stay private."""
+    return names_in(text) - names_in(without_comments(text))
+
+
+def with_ids(text: str, items: Mapping[str, str]) -> str:
+    """Replace the names of files by the ids of their items."""
+    parts, at = [], 0
+    for link in found_links(text):
+        name, begin, end = file_name(link), link.begin, link.end
+        if (item := items.get(name) or items.get(unquote(name))) is None:
+            continue
+        address = f"pkn:{item}"
+        if link.form is LinkForm.WIKI:
+            begin, end, address = begin - 2, end + 2, f"[{text[begin:end]}]({address})"
+        elif text[begin - 1] == "<":
+            begin, end = begin - 1, end + 1
+        parts += [text[at:begin], address]
+        at = end
+    return "".join([*parts, text[at:]])
+
+
+def embedded(name: str, item: str) -> str:
+    """Write the Markdown that shows a file."""
+    words = re.sub(r"[\\\[\]`*<]", r"\\\g<0>", name)
+    return f"![{words}](pkn:{item})"
+
+
+def name_on_disk(name: str) -> str:
+    safe = PurePosixPath(_FORBIDDEN.sub("_", name).rstrip(". ") or "file")
+    return safe.stem.encode()[:_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_SUFFIX_CHARS]

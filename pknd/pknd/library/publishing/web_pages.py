@@ -1,0 +1,122 @@
+"""The page behind a bookmark: fetched, read, and summed up in the record without being copied."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import sqlite3
+from contextlib import suppress
+from dataclasses import replace
+
+from pkn_protocol.file_formats import PDF
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.text.analysis import analyse
+from pkn_protocol.text.sketch import make_sketch
+from pkn_protocol.values import value_class
+from pknd.base.places import Place, place_of_host
+from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
+from pknd.formats.capture.syntax.html import title_and_text
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.http_client.client import Answer, HttpClient, Limits
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.urls import web_address
+from pknd.formats.media.facts import Facts, unpacked
+from pknd.formats.media.reader import MediaReader
+from pknd.storage.store.records.lookup import get
+
+PAGE_TEXT_BYTES = 256 * 1024
+"""Text that is kept of a page: some 40,000 words, indexed in tens of milliseconds."""
+_LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
+"""Large enough for a paper as PDF. The user waits for it."""
+_MARKUP_BYTES = 4 * 1024 * 1024
+"""Beginning of a page that is parsed; its tree takes some fifty times as much memory."""
+_LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
+_HTML = ("text/html", "application/xhtml+xml")
+_TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
+
+
+@value_class
+class WebPage:
+    """Result of a fetch. `problem` says why there is no text. `is_private`: the address led into a private
+    network."""
+
+    title: str = ""
+    text: str = ""
+    problem: str | None = None
+    is_private: bool = False
+
+
+class PageFetcher:
+    """Fetcher of pages. A confined process of its own parses HTML; `media` reads PDFs."""
+
+    def __init__(self, client: HttpClient, media: MediaReader) -> None:
+        self._client = client
+        self._media = media
+        self._articles = MediaReader("articles")
+
+    async def fetch(self, url: str) -> WebPage:
+        """Fetch and read a page.
+
+        Raises:
+            FetchError: it is no web address.
+        """
+        host = web_address(url).host or ""
+        is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
+        try:
+            answer = await self._client.fetch(url, types=_TYPES, limits=_LIMITS)
+        except FetchError as error:
+            problem = "; ".join(filter(None, (error.message, error.hint)))
+            return WebPage(problem=problem, is_private=is_private or error.is_private)
+        read = await asyncio.to_thread(self._read, answer)
+        text = clipped(read.text[:PAGE_TEXT_BYTES], PAGE_TEXT_BYTES).strip()
+        title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
+        return WebPage(
+            title, text, None if text else "the page has no readable text", is_private or answer.is_private
+        )
+
+    def close(self) -> None:
+        """End the process."""
+        self._articles.close()
+
+    def _read(self, answer: Answer) -> Facts:
+        data = answer.data or b""
+        if answer.media_type == PDF:
+            return self._media.facts(PDF, reader_of(data), len(data)) or Facts()
+        source = decode_page(data, answer.charset)
+        if answer.media_type not in _HTML:
+            return Facts(text=source)
+        data = source.encode("utf-8", "replace")[:_MARKUP_BYTES]
+        reply = self._articles.ask({"do": "article", "size": len(data)}, reader_of(data), len(data))
+        with suppress(ValueError):
+            if (found := unpacked(reply or b"")).text:
+                return found
+        # A list of links has no article, and still has words.
+        title, text = title_and_text(source)
+        return Facts(title=title or "", text=text)
+
+
+def entry_page(title: str, markdown: str) -> WebPage:
+    """Take a feed's entry for its page. Addresses are left out: those of a paid feed hold a token."""
+    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), PAGE_TEXT_BYTES).strip())
+
+
+def with_page(item: Item, text: str) -> Item:
+    """Give an item the excerpt and the sketch of its page."""
+    return replace(
+        item,
+        excerpt=clipped(excerpt_of(text, item.title), limits.EXCERPT_BYTES),
+        page_sketch=make_sketch(analyse(text, analysed_as(item))),
+    )
+
+
+def with_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
+    """Keep what an earlier version says of the page, unless the address has changed."""
+    held = get(db, version)
+    before = None if held is None else held.record.body
+    if not isinstance(before, Item) or before.page_sketch is None or before.url != item.url:
+        return item
+    return replace(item, excerpt=before.excerpt, page_sketch=before.page_sketch)

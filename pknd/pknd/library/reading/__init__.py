@@ -1,0 +1,1 @@
+"""Items as readers see them: details, summaries, bookmarks and trees."""

@@ -1,0 +1,86 @@
+"""Summaries of items for lists and results: the record, and the user's view of its author."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import Any
+
+from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.excerpts import shown_excerpt
+from pknd.library.remarks.verdicts import verdicts_on
+from pknd.network.channel.network import Network
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.owners import owner_of
+
+
+@value_class
+class Holders:
+    """Connected devices by author; `own` is this one."""
+
+    own: str
+    online: dict[AuthorId, tuple[str, ...]]
+
+    def of(self, author: AuthorId, *, have: bool) -> tuple[str, ...]:
+        return ((self.own,) if have else ()) + self.online.get(author, ())
+
+
+def online_holders(network: Network, me: DeviceId) -> Holders:
+    """Collect the connected devices by author."""
+    online: dict[AuthorId, tuple[str, ...]] = {}
+    for device, link in network.links.items():
+        online[link.peer.author] = (*online.get(link.peer.author, ()), device.hex())
+    return Holders(me.hex(), online)
+
+
+def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders) -> ItemSummary:
+    """Summarise the current record of an item; it is `verified`, because nothing unverified is ever
+    stored."""
+    record, item = held.record, held.record.body
+    if not isinstance(item, Item):
+        raise TypeError(f"a {record.kind} is not an item")
+    name, claimed = view.name(record.author)
+    have = item.payload is None or is_complete(db, held.rowid)
+    return ItemSummary(
+        id=cid_text(record.id),
+        item=cid_text(record.item_id),
+        kind=record.kind,
+        title=item.title,
+        author=did_key(record.author),
+        author_name=name,
+        author_claimed=claimed,
+        trust=view.trust(record.author),
+        distance=view.distance(record.author, record.audience),
+        time=record.time,
+        tags=item.tags,
+        excerpt=shown_excerpt(item.excerpt, None if item.payload is None else item.payload.type),
+        audience=audience_label(view, record.audience or PUBLIC),
+        lang=item.lang,
+        media_type=None if item.payload is None else item.payload.type,
+        size=0 if item.payload is None else item.payload.size,
+        have_payload=have,
+        sources=holders.of(record.author, have=have),
+        verified=True,
+        doubted=record.author in view.doubted,
+        verdicts=verdicts_on(db, held, view),
+        begun_by=_first_writer(db, record, view),
+        author_left=record.author in view.former_members(record.audience or PUBLIC),
+    )
+
+
+def _first_writer(db: sqlite3.Connection, record: Record, view: PeopleView) -> Contributor | None:
+    owner = None if record.id == record.item_id else owner_of(db, record.item_id)
+    if owner is None or owner == record.author:
+        return None
+    return Contributor(did_key(owner), *view.name(owner), own=owner == view.me)
+
+
+def fields_of(summary: ItemSummary) -> dict[str, Any]:
+    """List the fields of a summary by name, for shapes that contain one."""
+    return {name: getattr(summary, name) for name in ItemSummary.__slots__}

@@ -1,0 +1,1 @@
+"""Remarks on items: comments, ratings, tags and verdicts."""

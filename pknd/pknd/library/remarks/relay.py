@@ -1,0 +1,144 @@
+"""Passing on the remarks that readers of an own sealed item write to its author, to all its readers.
+
+What is due follows from the records held. So nothing is passed on twice, and nothing is forgotten when the
+daemon ends.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.circles import seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.relayed import KIND, carried
+from pknd.base import log
+from pknd.base.wakeup import Wakeup
+from pknd.social.trust.former_readers import ingest_own
+from pknd.social.trust.own_circles import TRUSTED, current_epoch
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import Outcome
+from pknd.storage.store.records.relayed import (
+    Due,
+    Outdated,
+    due_remarks,
+    is_passed_on,
+    opened,
+    outdated_relays,
+    vouching_for,
+)
+
+_AT_ONCE = 16
+"""Written in one transaction, which takes some 10 ms."""
+
+
+class RemarkRelay:
+    """`announce` gets the records that travel, once they are on disk."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        announce: Callable[[Sequence[Record]], None],
+    ) -> None:
+        self._env = env
+        self._announce = announce
+        self._people = people
+        self._woken = Wakeup()
+        self._woken.set()
+
+    def look_for_work(self) -> None:
+        """Remarks may have come, or trust may have changed."""
+        self._woken.set()
+
+    def arrived(self, records: Sequence[Record]) -> None:
+        """Look for work, unless only items of others have come."""
+        if any(not one.is_item or one.author == self._env.keys.author for one in records):
+            self.look_for_work()
+
+    async def run(self) -> None:
+        """Pass on what is due, as long as the daemon runs."""
+        while True:
+            await self._woken.wait()
+            while await self._env.store.read(self._is_due):
+                await self._env.store.pause.wait()
+                written = await self._env.store.write(self._write)
+                if not written:
+                    break
+                self._announce(written)
+
+    def _is_due(self, db: sqlite3.Connection) -> bool:
+        me = self._env.keys.author
+        return bool(due_remarks(db, me, most=1) or outdated_relays(db, me, most=1))
+
+    def _write(self, db: sqlite3.Connection) -> list[Record]:
+        """Write what is due, up to a number; the records that travel."""
+        me = self._env.keys.author
+        written: list[Record] = []
+        for due in due_remarks(db, me, most=_AT_ONCE):
+            written += self._pass_on(db, due)
+        for outdated in outdated_relays(db, me, most=_AT_ONCE):
+            retraction = outdated.retraction
+            if retraction is not None and not is_passed_on(db, me, retraction.record.id):
+                written += self._pass_on(db, retraction)
+            written += self._take_back(db, outdated)
+        return written
+
+    def _pass_on(self, db: sqlite3.Connection, due: Due) -> list[Record]:
+        record = self._signed(
+            KIND,
+            Unknown(),
+            due.audience,
+            due.item,
+            expires=due.record.expires,
+            extra=carried(due.record, vouching_for(db, due.record)),
+        )
+        if opened(record.block) is None:
+            # Readers would keep it without effect, and the next look would write it again.
+            log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(due.record.id))
+            return []
+        return self._seal(db, record)[1]
+
+    def _take_back(self, db: sqlite3.Connection, outdated: Outdated) -> list[Record]:
+        record = self._signed("retraction", Retraction(), outdated.audience, outdated.id)
+        outcome, written = self._seal(db, record)
+        if not outcome.removed:
+            raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
+        return written
+
+    def _signed(
+        self,
+        kind: str,
+        body: Body,
+        audience: str,
+        item: Cid,
+        *,
+        expires: int | None = None,
+        extra: dict[str, Value] | None = None,
+    ) -> Record:
+        return sign_record(
+            author=self._env.keys.author,
+            key=self._env.keys.device_key,
+            time=self._env.now(),
+            kind=kind,
+            body=body,
+            audience=audience,
+            item=item,
+            expires=expires,
+            extra=extra,
+        )
+
+    def _seal(self, db: sqlite3.Connection, record: Record) -> tuple[Outcome, list[Record]]:
+        """Store a record for its audience; the records that travel for it."""
+        env, view, audience = self._env, self._people.view, record.audience or TRUSTED
+        epoch, grants = current_epoch(db, env, audience, view.readers(audience))
+        nonce = env.random_bytes(NONCE_BYTES)
+        sealed = seal_record(record, epoch=epoch, key=env.keys.device_key, nonce=nonce)
+        outcome, travelling = ingest_own(db, env, record, sealed, near=view.near)
+        return outcome, [*grants, *travelling]

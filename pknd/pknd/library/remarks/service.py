@@ -1,0 +1,401 @@
+"""Writing about items: comments, ratings, tags, and passing an item on (SPEC, Records, Remarks)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from unicodedata import category
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pkn_protocol.control.references import split_version
+from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.verdicts import MARK_TEXTS, mark_note
+from pkn_protocol.records import limits
+from pkn_protocol.records.circles import circle_of_one, only_member
+from pkn_protocol.records.hidden import Insertion
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
+from pkn_protocol.records.rosters import name_in
+from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.secrets.addresses import private_reason
+from pknd.formats.capture.secrets.contents import secret_content
+from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.library.contents.hidden_comments import as_written, split
+from pknd.library.links.mentions import (
+    comment_mentions,
+    without_petnames,
+)
+from pknd.library.links.warnings import comment_warnings
+from pknd.library.publishing.bookmarks import is_feed_entry, note_of
+from pknd.library.publishing.drafts import note_on_hidden
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.web_pages import entry_page
+from pknd.library.references import find_item, find_record
+from pknd.library.remarks.verdicts import base_of_mark, verdicts_on
+from pknd.library.sources.publish import Unchanged, prepare
+from pknd.library.versions.joined import joined_heads
+from pknd.social.trust.audiences import audience_label, find_audience, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.remarks import name_of, own_remarks
+
+RATINGS = range(1, 6)
+PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
+_TITLE_CHARS = 60
+_REPEAT_MS = 60_000
+"""The same verdict within this time is a double click."""
+
+
+class Remarks:
+    """The user's remarks on items."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        publisher: Publisher,
+        clock_warning: Callable[[], str | None] = lambda: None,
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._people = people
+        self._clock_warning = clock_warning
+
+    async def comment(self, ref: str, request: CommentRequest) -> Remark:
+        """Comment on an item, or answer a comment that `ref` or the request names."""
+        text = request.text if request.mark is None else _with_mark(request.text, request.mark)
+        text = _checked_text(without_petnames(self._people.view, text), "comment")
+
+        def find(db: sqlite3.Connection) -> tuple[Held, Cid]:
+            held = find_record(db, ref)
+            reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
+            if isinstance(held.record.body, Comment):
+                reply_to = reply_to or held
+                held = find_item(db, cid_text(held.record.item_id))
+            elif not isinstance(held.record.body, Item):
+                held = find_item(db, ref)
+            if reply_to is None:
+                return held, held.record.id
+            if not isinstance(reply_to.record.body, Comment) or reply_to.record.item != held.record.item_id:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{request.reply_to!r} is not a comment on {_called(held)}",
+                    NextStep(Step.SHOW_ITEM, {"item": ref}),
+                )
+            return held, name_of(reply_to.record)
+
+        held, about = await self._env.store.read(find)
+        if request.answer and held.record.kind != "question":
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{_called(held)} is a {held.record.kind}, not a question",
+                NextStep(Step.COMMENT, {"item": ref}),
+            )
+        if request.mark is not None:
+            base, store = request.base, self._env.store
+            if not base and split_version(ref)[1] is None:
+                joined = await store.read(lambda db: joined_heads(db, store.files, held))
+                base = tuple(map(cid_text, joined.ids)) if joined else ()
+            return await self._mark(held, Comment(about, text), request.mark, base)
+        return await self._write(held, "comment", Comment(about, text))
+
+    async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
+        """Write a verdict, unless it repeats the newest one, which the user gave a moment ago."""
+        view, now = self._people.view, self._env.now()
+
+        def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
+            base = base_of_mark(db, held, body.about, mark, named, view.me)
+            last = next(iter(verdicts_on(db, held, view, base)), None)
+            recent = (
+                get(db, parse_cid(last.id)) if last and last.own and now - last.time < _REPEAT_MS else None
+            )
+            return replace(body, mark=mark, base=base), recent
+
+        marked, recent = await self._env.store.read(work)
+        if recent is not None and recent.shown and recent.record.body == marked:
+            return self._told(recent.record, held, unchanged=True)
+        return await self._write(held, "comment", marked)
+
+    async def edit(self, held: Held, request: EditRequest) -> Published:
+        """Write the next version of a comment; `held` is its current one."""
+        record, body = held.record, held.record.body
+        if record.author != self._env.keys.author:
+            raise DomainError(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")
+        if not isinstance(body, Comment) or request.text is None or request != EditRequest(text=request.text):
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                "only the text of a comment can be changed",
+                "give the new text and nothing else",
+            )
+        if body.patch is not None:
+            raise DomainError(
+                ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
+            )
+        text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
+        text = _checked_text(without_petnames(self._people.view, text, before=body.text), "comment")
+        item = await self._env.store.read(lambda db: find_item(db, cid_text(record.item_id)))
+        if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):
+            said = self._told(record, item, unchanged=True)
+        else:
+            said = await self._write(item, "comment", replace(body, text=text), earlier=record)
+        return Published(
+            id=said.id,
+            kind=said.kind,
+            title=said.title,
+            time=said.time,
+            size=len(text.encode()),
+            audience=said.audience,
+            item=cid_text(name_of(record)),
+            readers=said.readers,
+            warnings=said.warnings,
+            unchanged=said.unchanged,
+        )
+
+    async def rate(self, ref: str, value: int | None) -> Remark:
+        """Rate an item, or (None) take the user's rating of it back."""
+        if value is not None and value not in RATINGS:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f"a rating is 1, 2, 3, 4 or 5, and not {value}", "5 is the best"
+            )
+        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "rating"))
+        if value is None:
+            return await self._take_back(held, own, f"you have not rated {_called(held)}")
+        current = _current(own)
+        if current is not None and isinstance(current.body, Rating) and current.body.value == value:
+            return self._told(current, held, unchanged=True)
+        return await self._write(held, "rating", Rating(held.record.id, value), earlier=current)
+
+    async def tag(self, ref: str, request: TagRequest) -> Remark:
+        """Change the user's own tags on an item."""
+        add, remove = clean_tags(request.add), clean_tags(request.remove)
+        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "tagging"))
+        current = _current(own)
+        before = current.body.tags if current is not None and isinstance(current.body, Tagging) else ()
+        kept = {} if request.clear else {tag.casefold(): tag for tag in before}
+        for tag in remove:
+            if kept.pop(tag.casefold(), None) is None:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"you have not tagged {_called(held)} with {tag!r}",
+                    "only tags that you gave it yourself can be removed",
+                )
+        tags = tuple((kept | {tag.casefold(): tag for tag in add}).values())
+        if not tags:
+            return await self._take_back(held, own, f"you have not tagged {_called(held)}")
+        if len(tags) > limits.TAGS:
+            raise DomainError(
+                ErrorCode.TOO_MANY, f"one person can give an item {limits.TAGS} tags", "remove some first"
+            )
+        if current is not None and set(tags) == set(before):
+            return self._told(current, held, unchanged=True)
+        return await self._write(held, "tagging", Tagging(held.record.id, tags), earlier=current)
+
+    async def share(self, ref: str, request: ShareRequest) -> Remark:
+        """Pass a public item on to the user's readers."""
+        audience = find_audience(self._people.view, request.audience)
+        if audience == PRIVATE:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"an item cannot be shared with {request.audience!r}",
+                "use trusted, public, a circle or a person",
+            )
+        note = _checked_text(request.note, "note") if request.note else ""
+        held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
+        if isinstance(item := held.record.body, Item) and await self._env.store.read(
+            lambda db: is_feed_entry(db, held)
+        ):
+            return await self._share_entry(held, item, request.audience, note)
+        owner = await self._env.store.read(lambda db: owner_of(db, held.record.item_id))
+        if owner == self._env.keys.author and held.record.audience is not None:
+            step = NextStep(Step.CHANGE_READERS, {"item": ref})
+            raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own", step)
+        # A share lets its readers fetch the item from anybody.
+        if widens(held.record.audience or PUBLIC, PUBLIC):
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{_called(held)} is only for its author's readers, so it cannot be shared",
+                "ask its author to publish it",
+            )
+        if held.record.author == self._env.keys.author:
+            raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own, and public already")
+        body = Share(held.record.id, note)
+        current = _current(own)
+        if current is not None and current.body == body and (current.audience or PUBLIC) == audience:
+            return self._told(current, held, unchanged=True)
+        return await self._write(held, "share", body, earlier=current, audience=audience)
+
+    async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
+        """Publish a bookmark of a feed's entry. Its text is the site's, and stays here."""
+        store = self._env.store
+        if reason := "it has no web address" if item.url is None else private_reason(item.url):
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{_called(held)} is not shared: {reason}",
+                "publish a bookmark or a note of your own",
+            )
+        await asyncio.to_thread(_check_secret, note, audience)
+        page = await store.read(lambda db: entry_page(item.title, note_of(db, store.files, item)))
+        # Nothing of an earlier bookmark for other readers is in this one.
+        wanted = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
+        ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, page, default=audience)
+        if isinstance(ready, Unchanged):
+            return self._told(ready.record, held, unchanged=True)
+        [made] = await self._publisher.publish([ready[0].draft])
+        return self._told(made.record, held)
+
+    def _item_and_own(self, db: sqlite3.Connection, ref: str, kind: str) -> tuple[Held, list[Held]]:
+        held = find_item(db, ref)
+        if not isinstance(held.record.body, Item):
+            raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {held.record.kind}", "name an item")
+        return held, own_remarks(db, held.record.item_id, kind, self._env.keys.author)
+
+    async def _write(
+        self, held: Held, kind: str, body: Body, *, earlier: Record | None = None, audience: str | None = None
+    ) -> Remark:
+        readers = audience
+        if readers is None:
+            view = self._people.view
+            readers = await self._env.store.read(lambda db: audience_of_remark(db, held, view))
+        hidden: Sequence[Insertion] = ()
+        if isinstance(body, Comment | Share) and readers != PRIVATE:
+            data, hidden = split((body.text if isinstance(body, Comment) else body.note).encode(), MARKDOWN)
+            text = data.decode()
+            if isinstance(body, Comment) and not text.strip():
+                raise DomainError(
+                    ErrorCode.BAD_REQUEST,
+                    "all of the comment is hidden text",
+                    "write something outside the marks",
+                )
+            body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
+            await asyncio.to_thread(_check_secret, text, readers)
+        warnings = note_on_hidden(len(hidden))
+        if isinstance(body, Comment):
+            keys, unreached = await self._env.store.read(
+                partial(comment_mentions, view=self._people.view, item=held.record.item_id, text=body.text)
+            )
+            body = replace(body, mentions=keys)
+            warnings += unreached
+        # The first version names the remark; the current one is named as well, so that a clock that was set
+        # back does not hide the change.
+        replaces = () if earlier is None else tuple(dict.fromkeys((name_of(earlier), earlier.id)))
+        record, _ = await self._publisher.write_record(
+            kind, body, audience=readers, item=held.record.item_id, replaces=replaces, hidden=hidden
+        )
+        told = self._told(record, held)
+        if isinstance(body, Comment):
+            check = partial(comment_warnings, view=self._people.view, about=held.record, text=body.text)
+            told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
+        return replace(told, warnings=(*told.warnings, *warnings))
+
+    async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
+        """Retract all versions of the user's remarks of one kind on an item."""
+        if not own:
+            raise DomainError(ErrorCode.CONFLICT, nothing)
+        names = {name_of(one.record): one.record.audience for one in own}
+        for name, audience in names.items():
+            record, _ = await self._publisher.write_record(
+                "retraction", Retraction(), audience=audience, item=name
+            )
+        await self._env.store.erase_traces()
+        return self._told(record, held)
+
+    def _told(self, record: Record, about: Held, *, unchanged: bool = False) -> Remark:
+        audience = record.audience or PUBLIC
+        warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
+        view, author = self._people.view, only_member(audience)
+        is_passed_on = (
+            author is not None and author == about.record.author and about.record.audience is not None
+        )
+        if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
+            name, _ = view.name(author)
+            warnings.append(f"{name} {PASSES_ON}")
+        return Remark(
+            id=cid_text(record.id),
+            kind=record.kind,
+            item=cid_text(about.record.item_id),
+            title=about.record.body.title if isinstance(about.record.body, Item) else "",
+            time=record.time,
+            audience=audience if is_passed_on else audience_label(view, audience),
+            readers=None if audience == PUBLIC else len(view.readers(audience)),
+            warnings=tuple(warning for warning in warnings if warning is not None),
+            unchanged=unchanged,
+        )
+
+
+def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
+    """Who gets a remark on an item: all who can read the item.
+
+    Members of a named circle reach each other. Of another sealed item by somebody else it is the author, who
+    passes the remark on.
+    """
+    first = get(db, held.record.item_id) or held
+    if first.record.audience is None:
+        return PUBLIC
+    if first.record.author == view.me or name_in(first.record.audience) is not None:
+        return first.record.audience
+    return circle_of_one(first.record.author)
+
+
+def _with_mark(text: str, mark: str) -> str:
+    """Begin a text with the words of its mark, which are all that released programs show of it."""
+    if mark not in MARK_TEXTS:
+        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
+    return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"
+
+
+def _current(own: Sequence[Held]) -> Record | None:
+    return own[0].record if own and own[0].shown else None
+
+
+def _called(held: Held) -> str:
+    title = held.record.body.title if isinstance(held.record.body, Item) else ""
+    return repr(title if len(title) <= _TITLE_CHARS else title[:_TITLE_CHARS] + "…")
+
+
+def _checked_text(text: str, kind: str) -> str:
+    """A remark's text as it is written.
+
+    Raises:
+        DomainError: it is empty, too long, or no text.
+    """
+    text = text.replace("\r\n", "\n").strip()
+    if all(category(char)[0] in "CZ" for char in text):
+        raise DomainError(ErrorCode.BAD_REQUEST, f"the {kind} is empty", "write something")
+    if control := next((char for char in text if category(char) == "Cc" and char not in "\n\t"), None):
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"the {kind} has the control character U+{ord(control):04X}",
+            "leave it out",
+        )
+    try:
+        size = len(text.encode("utf-8"))
+    except UnicodeEncodeError:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, f"the {kind} is not valid Unicode text", "type it again"
+        ) from None
+    if size > limits.TEXT_BYTES:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            f"the {kind} has {size} bytes, and may have {limits.TEXT_BYTES}",
+            "publish a long text as an item of its own",
+        )
+    return text
+
+
+def _check_secret(text: str, audience: str) -> None:
+    """Refuse a text that holds keys or passwords, unless it is private; blocking."""
+    data = text.encode("utf-8")
+    found = None if audience == PRIVATE else secret_content("text.md", data, lambda: data)
+    if found is not None:
+        raise DomainError(
+            ErrorCode.CONFIDENTIAL, f"the text holds {found}, and others would get it", "leave that out"
+        )

@@ -1,0 +1,112 @@
+"""How remarks on an item look in the control API."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.items import (
+    Comment,
+    ItemDetail,
+    RatingBy,
+    Ratings,
+    ShareBy,
+    TagBy,
+)
+from pkn_protocol.control.verdicts import MARK_TEXTS
+from pkn_protocol.records import model
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pknd.library.contents.hidden_comments import as_written
+from pknd.library.links.mention_names import mentions_in
+from pknd.library.remarks.verdicts import verdicts_on
+from pknd.library.versions.history import named, writer_of
+from pknd.library.versions.suggestion_views import with_suggestions
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.remarks import Remarks, name_of, times_of
+
+
+def comments_of(
+    db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
+) -> tuple[Comment, ...]:
+    """Comments in the order in which they were first written. `versions` are the item's: a comment on
+    anything else is a reply."""
+    newest: dict[tuple[AuthorId, Cid], model.Record] = {}
+    names: dict[Cid, Cid] = {}
+    for held in comments:
+        name = name_of(held.record)
+        # Two edits at once leave two versions: the later one counts.
+        newest[held.record.author, name] = held.record
+        names |= dict.fromkeys((held.record.id, *held.record.replaces), name)
+    written = times_of(db, [name for (_, name), record in newest.items() if record.id != name])
+    called = {record.author: writer_of(db, view, record) for record in newest.values()}
+    dropped = dropped_versions(db, comments[0].record.item_id) if comments else set()
+    shown = []
+    for (author, name), record in newest.items():
+        if not isinstance(record.body, model.Comment):
+            continue
+        about = record.body.about
+        is_reply = about not in versions and about not in dropped and about != record.item
+        voucher = view.introducers.get(author)
+        comment = Comment(
+            cid_text(name),
+            *called[author],
+            written.get(name, record.time),
+            as_written(db, record, record.body.text) if author == view.me else record.body.text,
+            own=author == view.me,
+            reply_to=cid_text(names.get(about, about)) if is_reply else None,
+            distance=view.distance(author, record.audience),
+            voucher=None if voucher in (None, author) else did_key(voucher),
+            edited=None if record.id == name else record.time,
+            in_circle=record.audience in view.circles,
+            mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
+            mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
+        )
+        shown.append(comment)
+    return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))
+
+
+def with_marks(
+    db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
+) -> ItemDetail:
+    """Add the mentions in a text and the verdicts on it. The text stands for the `shown` versions."""
+    keys = {
+        key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
+    }
+    return replace(
+        detail,
+        mentions=mentions_in(view, detail.text, keys, shown[0].record.audience),
+        verdicts=verdicts_on(db, shown[0], view, [one.record.id for one in shown]),
+    )
+
+
+def ratings_of(said: Remarks, view: PeopleView) -> Ratings:
+    """The ratings by the user and people near as one mean and the newest ones."""
+    count, total = said.rated
+    by = (RatingBy(*named(view, author), author == view.me, value) for author, value in said.ratings)
+    return Ratings(total / count if count else None, count, tuple(by))
+
+
+def tags_of(taggings: Sequence[Held], view: PeopleView) -> tuple[TagBy, ...]:
+    return tuple(
+        TagBy(tag, *named(view, held.record.author), held.record.author == view.me)
+        for held in taggings
+        if isinstance(held.record.body, model.Tagging)
+        for tag in held.record.body.tags
+    )
+
+
+def shares_of(shares: Sequence[Held], view: PeopleView) -> tuple[ShareBy, ...]:
+    return tuple(
+        ShareBy(
+            cid_text(name_of(held.record)),
+            *named(view, held.record.author),
+            held.record.author == view.me,
+            held.record.time,
+            held.record.body.note,
+        )
+        for held in shares
+        if isinstance(held.record.body, model.Share)
+    )

@@ -1,0 +1,163 @@
+"""What was said of a file beside it, when it was published or edited, is said of its next version as well.
+
+A file may say its title, kind, language, date and tags itself; then what it says now counts. So does what
+this program reads in it, where an earlier one read something else.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+
+from pkn_protocol.records.hidden import inserted
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.text.languages import guess_language
+from pkn_protocol.text.sketch import item_text
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind, first_line
+from pknd.formats.capture.files.reading import capture_text
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.contents.hidden_comments import insertions_of
+from pknd.library.publishing.drafts import analysed_part
+from pknd.library.sources.files import digest_of
+from pknd.network.contents.content import read_whole
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import OriginalChanged
+
+_TITLED = ("text/markdown", "text/html")
+"""Texts of these types can say their title; of others it is the first line or the name."""
+_ANY_HEADING = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
+"""By which earlier programs called a text, though it may stand in code."""
+_HASHED_BYTES = 4 * 1024 * 1024
+"""Of an old content, again and again, to find out what its file said."""
+
+
+def carried(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    captured: Captured,
+    path: Path,
+    *,
+    came: Record,
+    newest: Record,
+    digest: bytes,
+    default_lang: str,
+) -> Captured:
+    """A file as it is now, with what was said beside it. `came` is the version that came of the file,
+    `newest` the one to go on from, `digest` that of the file alone when it was published."""
+    item, latest = came.body, newest.body
+    if not isinstance(item, Item) or not isinstance(latest, Item):
+        return captured
+    old = stored_text(db, files, came)
+    if old is None:
+        # Such a file says nothing of itself; its title is its name.
+        name = captured.title if captured.url is not None else item.name
+        old = alone = replace(captured, title=name or captured.title, tags=(), dated=None, lang=None)
+    else:
+        alone = _as_it_was(old, came, item, path, digest) or old
+        if newest is came and _says_all(alone, came, item):
+            return captured
+    called = _plain(alone.title) != latest.title
+    titles_itself = captured.media_type in _TITLED and captured.title != old.title
+    kind = ItemKind(newest.kind)
+    dropped = set(item.tags) - set(latest.tags)
+    said = tuple(tag for tag in latest.tags if tag not in alone.tags)
+    return replace(
+        captured,
+        title=latest.title if called and not titles_itself else captured.title,
+        kind=kind if kind is not alone.kind and captured.kind is old.kind else captured.kind,
+        tags=tuple(dict.fromkeys((*(tag for tag in captured.tags if tag not in dropped), *said))),
+        lang=captured.lang or (_given_language(old, latest, default_lang) if alone.lang is None else None),
+        dated=newest.dated if captured.dated is None and newest.dated != alone.dated else captured.dated,
+    )
+
+
+def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Captured | None:
+    """Capture the stored content of a text, without the front matter that it had; None for other contents."""
+    item = record.body
+    payload = item.payload if isinstance(item, Item) else None
+    if (
+        not isinstance(item, Item)
+        or payload is None
+        or payload.size > REFERENCE_ABOVE_BYTES
+        or not is_text(payload)
+    ):
+        return None
+    try:
+        data = inserted(read_whole(db, files, payload), insertions_of(db, record))
+        return replace(capture_text(Path(item.name or ""), data, len(data)), data=data)
+    except (DomainError, LookupError, ValueError, OriginalChanged):
+        return None
+
+
+def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
+    """What a file said by itself when it was published, as the program of then read it: whatever has its
+    digest. None where nothing has."""
+    tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
+    for number, one in enumerate(_readings(old, came, item)):
+        if number >= tries:
+            return None
+        if digest_of(path, one) == digest:
+            return one
+    return None
+
+
+def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
+    """What a file may have said, of which a version has more: the likeliest first."""
+    media_type = old.media_type if item.payload is None else item.payload.type
+    text = old.text or ""
+    heading = _ANY_HEADING.search(text)
+    titles = (
+        item.title,
+        old.title,
+        Path(item.name or "").stem,
+        heading[1].strip() if heading else first_line(text),
+    )
+    tags = [item.tags[:length] for length in range(len(item.tags), -1, -1)]
+    for kind, dated, title, lang, tagged in product(
+        dict.fromkeys((ItemKind(came.kind), old.kind)),
+        dict.fromkeys((came.dated, old.dated, None)),
+        dict.fromkeys(titles),
+        dict.fromkeys((None, item.lang)),
+        tags,
+    ):
+        yield replace(
+            old,
+            kind=kind,
+            title=title,
+            media_type=media_type,
+            tags=tagged,
+            lang=lang,
+            dated=dated,
+            url=item.url,
+        )
+
+
+def _says_all(alone: Captured, came: Record, item: Item) -> bool:
+    """Whether a version has nothing that its file did not say."""
+    return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
+        item.title,
+        came.kind,
+        item.tags,
+        came.dated,
+    )
+
+
+def _plain(title: str) -> str:
+    return " ".join(title.split())
+
+
+def _given_language(old: Captured, item: Item, default_lang: str) -> str | None:
+    """The language of a version, unless it was found by reading."""
+    if old.text is None or item.lang is None:
+        return item.lang
+    found = guess_language(
+        item_text(item.title, analysed_part(without_comments(old.text, old.media_type)), item.url),
+        default_lang,
+    )
+    return None if found == item.lang else item.lang

@@ -1,0 +1,190 @@
+"""Files that items were published from, and whether they are still the same."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from hashlib import blake2b, file_digest
+from pathlib import Path
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.files.reading import shown
+from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, canonical
+from pknd.library.versions.suggestions import keeps_edits
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.moves import first_held, moved_to
+from pknd.storage.store.sources.source_files import (
+    Source,
+    SourceFile,
+    path_of,
+    paths_of,
+    retracted_sources,
+    source_at,
+    sources_with,
+    sources_with_content,
+)
+
+SHARED_WITH_PLACE = b"place"
+"""In place of the digest of a picture that an earlier program shared with its place. It counts as changed."""
+ADDED_TO = b"bookmark"
+"""In place of the digest of a bookmark to which an export of another program adds tags or a note."""
+_DIGEST_BYTES = 16
+_SHORT_DIGEST_BYTES = 8
+_TELLING_BYTES = 64
+"""Two files with less in them may well be the same by chance."""
+
+
+def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> SourceFile:
+    """Describe a captured file as its source is noted; raises OSError if the file is missing."""
+    return SourceFile(path, digest_of(path, captured), _content_of(path, captured), tuple(names))
+
+
+def source_of(
+    db: sqlite3.Connection, file: SourceFile, taken: Collection[Path] = frozenset()
+) -> Source | None:
+    """Find the item that a file was published as, at its path or at its earlier one. `taken` are places whose
+    item another file continues."""
+    known = source_at(db, file.path) or _moved_elsewhere(db, file)
+    if known is not None:
+        return known
+    same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
+    if same:
+        return max(same, key=lambda one: _likeness(one.path, file.path))
+    # Entries of exports have ids, and two of them may have one text. Only files in a zip can be renamed.
+    if not file.content or (file.path.is_relative_to(EXPORTS) and file.path.parent not in ZIPPED_FOLDERS):
+        return None
+    alike = [one for one in sources_with_content(db, file.content) if _has_left(one, file.path, taken)]
+    named = [one for one in alike if one.path.name == file.path.name]
+    if named or len(file.content) < _DIGEST_BYTES:
+        return max(named, key=lambda one: _likeness(one.path, file.path), default=None)
+    # Of several files with one content nothing says which this one was.
+    return alike[0] if len(alike) == 1 else None
+
+
+def _moved_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
+    """Follow a move by another machine, whose retraction arrived before the new item."""
+    for old in retracted_sources(db, file):
+        if (new := moved_to(db, old.item)) is not None and path_of(db, new) is None:
+            return Source(old.file, new, first_held(db, new))
+    return None
+
+
+def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
+    """Tell whether the file of a source may be the one at `path` now."""
+    if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
+        return False
+    return not os.path.lexists(source.path) or canonical(source.path) == path
+
+
+def _likeness(one: Path, other: Path) -> tuple[bool, int]:
+    """Compare two paths from their end."""
+    alike = 0
+    for mine, theirs in zip(reversed(one.parts), reversed(other.parts), strict=False):
+        if mine != theirs:
+            break
+        alike += 1
+    return one.name == other.name, alike
+
+
+def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
+    """Find the file whose next change becomes a version of an item."""
+    # A file that was renamed has left its earlier names.
+    return next((one for one in paths_of(db, {item})[item] if os.path.lexists(one)), None)
+
+
+def note_on_edit(
+    db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
+) -> tuple[str, ...]:
+    """Tell the user that the file of an edited item may replace the edit; `given` is the file of the edit."""
+    path = file_of(db, item)
+    if path is None or (given is not None and canonical(Path(given)) == path):
+        return ()
+    if is_suggested or keeps_edits(db, item):
+        return (f"{shown(path)} stays as it is; its later changes are merged with this edit",)
+    return (f"importing {shown(path)} again replaces this edit if the file has changed",)
+
+
+def is_here(db: sqlite3.Connection, held: Held) -> bool:
+    """Tell whether the content of a version is still on this machine."""
+    item = held.record.body
+    return not isinstance(item, Item) or item.payload is None or is_complete(db, held.rowid)
+
+
+def note_on_import(item: Cid) -> str:
+    """Tell the user that an import replaces an edit."""
+    return Notice(
+        "it replaces a version that you edited here", NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
+    )
+
+
+def note_on_place(item: Cid) -> str:
+    """Tell the user that an earlier version still has the place."""
+    return Notice(
+        "its earlier version still names the place", NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
+    )
+
+
+def digest_of(path: Path, captured: Captured) -> bytes:
+    """Digest all that must be the same for a file to be unchanged: fields, and content or (in place) size and
+    time."""
+    digest = blake2b(digest_size=_DIGEST_BYTES)
+    if captured.media_type in ONCE_PLAIN_TEXT:
+        # As earlier releases digested it, so that a retracted mail does not count as a changed file.
+        captured = replace(captured, kind=ItemKind.NOTE, media_type="text/plain")
+    fields = (
+        captured.kind,
+        captured.title,
+        captured.media_type,
+        captured.tags,
+        captured.lang,
+        captured.dated,
+        captured.url,
+    )
+    digest.update(repr(fields).encode("utf-8"))
+    if captured.data is not None:
+        digest.update(captured.data)
+    elif captured.path is not None and captured.is_copied:
+        digest.update(_digest_of_bytes(captured.path))
+    elif captured.path is not None:
+        about = path.stat()
+        digest.update(_state(about.st_size, about.st_mtime_ns))
+    return digest.digest()
+
+
+def digest_of_content(data: bytes) -> bytes:
+    """Digest a content, to recognise it in another place. A short content has a short digest, which
+    identifies it only together with the name of the file."""
+    size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
+    return blake2b(data, digest_size=size).digest() if data else b""
+
+
+def digest_of_state(size: int, mtime_ns: int) -> bytes:
+    """Digest the state of a file that stays in its place."""
+    return blake2b(_state(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
+
+
+def _content_of(path: Path, captured: Captured) -> bytes:
+    if captured.data is not None:
+        return digest_of_content(captured.data)
+    if captured.path is None:
+        return b""
+    if captured.is_copied:
+        return _digest_of_bytes(captured.path)
+    about = path.stat()
+    return digest_of_state(about.st_size, about.st_mtime_ns)
+
+
+def _digest_of_bytes(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file_digest(file, lambda: blake2b(digest_size=_DIGEST_BYTES)).digest()
+
+
+def _state(size: int, mtime_ns: int) -> bytes:
+    return f"{size} {mtime_ns}".encode()

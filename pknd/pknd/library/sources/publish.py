@@ -1,0 +1,343 @@
+"""Publishing a file, a text or a bookmark; publishing it again changes nothing."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import field, replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import MOST_COPIED_BYTES, PublishRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.text.languages import guess_language
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured, ItemKind, first_line
+from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
+from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_reason
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.contents.hidden_comments import as_written
+from pknd.library.contents.saved_files import SavedFiles
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.links.targets import names_of
+from pknd.library.publishing.attachments import attachments_of
+from pknd.library.publishing.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
+from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.web_pages import WebPage
+from pknd.library.sources.files import file_now, source_of
+from pknd.library.sources.places import canonical
+from pknd.library.sources.planning import Readers, next_version, plan_file
+from pknd.library.sources.returned_items import ReturnedItems
+from pknd.library.versions.successors import replaced_by_next
+from pknd.social.trust.audiences import audience_label, audience_of, check_widening, widens
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.sources.source_files import Source, SourceFile
+from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.store import Store
+
+
+@value_class
+class Given:
+    """Content of a request with the fields that it names. For a file also how it was read, and its content
+    without those fields."""
+
+    captured: Captured
+    file: SourceFile | None = None
+    alone: Captured | None = None
+    page: WebPage = field(default_factory=WebPage)
+
+
+@value_class
+class ToWrite:
+    """Item to write, with notices for the user."""
+
+    draft: Draft
+    notes: tuple[str, ...] = ()
+
+
+@value_class
+class Unchanged:
+    """Version that has all of the request already. `moved`: the old and new place of its file. `returned`:
+    the file of an item that came back from friends."""
+
+    record: Record
+    moved: tuple[Path, Path] | None = None
+    returned: tuple[Source, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+def capture_given(request: PublishRequest) -> Given:
+    """Read the content that a request names; blocking.
+
+    Raises:
+        DomainError: not exactly one thing is given, it cannot be read, or a field cannot be.
+    """
+    given = [part for part in (request.path, request.text, request.url) if part is not None]
+    if request.path is not None and len(given) == 1:
+        path = canonical(Path(request.path))
+        captured = capture_file(path)
+        if request.copy:
+            return Given(_with_fields(_copied(captured), request))
+        return Given(_with_fields(captured, request), file_now(path, captured, names_of(captured)), captured)
+    if request.url is not None and request.path is None:
+        return Given(_with_fields(bookmark(request.url, request.text, request.title), request))
+    if request.text is not None and len(given) == 1:
+        captured = capture_markdown(request.text, fallback_title="")
+        # Of what its author wrote no line is the title before the front matter is told from it.
+        titled = replace(captured, title=captured.title or title_from(captured.text or ""))
+        return Given(_with_fields(titled, request))
+    raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
+
+
+def _with_circles(given: Given, view: PeopleView, asked: str | None) -> Given:
+    alone = None if given.alone is None else with_circle(given.alone, view, asked)
+    return replace(given, captured=with_circle(given.captured, view, asked), alone=alone)
+
+
+def _copied(captured: Captured) -> Captured:
+    """A captured file whose content is at hand."""
+    data = captured.data
+    if captured.path is not None:
+        if captured.size > MOST_COPIED_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_LARGE,
+                f"{shown(captured.path)} is too large to keep a copy of it",
+                "publish it from where it lies",
+            )
+        data = captured.path.read_bytes()
+    return replace(captured, data=data, path=None)
+
+
+def prepare(
+    store: Store,
+    publisher: Publisher,
+    request: PublishRequest,
+    page: WebPage,
+    *,
+    default: str,
+    is_attached: bool = False,
+) -> Unchanged | tuple[ToWrite, Made | None]:
+    """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
+    steps, because on a busy machine each thread waits for its turn."""
+    given = replace(_with_circles(capture_given(request), publisher.people, request.audience), page=page)
+    lang = publisher.default_lang
+    planned = store.read_now(
+        lambda db: plan(
+            db, store.files, given, request, people=publisher.people, default=default, default_lang=lang
+        )
+    )
+    if isinstance(planned, Unchanged):
+        return planned
+    if (folder := given_folder(request.folder)) is not None:
+        planned = replace(planned, draft=replace(planned.draft, path=folder))
+    if is_attached:
+        planned = replace(planned, draft=replace(planned.draft, is_attached=True))
+    audience, epochs = planned.draft.audience, {}
+    if not request.secret:
+        check_secret(request.path, request.text, audience)
+    if audience != PUBLIC:
+        epoch = store.read_now(lambda db: publisher.known_epoch(db, audience))
+        if epoch is None:
+            return planned, None
+        epochs[audience] = epoch
+    [made] = publisher.make_all([planned.draft], epochs)
+    return planned, made
+
+
+def plan(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    given: Given,
+    request: PublishRequest,
+    *,
+    people: PeopleView,
+    default: str,
+    default_lang: str,
+) -> ToWrite | Unchanged:
+    """Decide what to write. A file or bookmark keeps its audience unless the request names another."""
+    me = people.me
+    check = partial(
+        check_widening,
+        people,
+        repr(given.captured.title),
+        confirmed=request.secret if request.widen is None else request.widen,
+    )
+    captured, file, alone = given.captured, given.file, given.alone
+    if file is None or alone is None:
+        if (url := request.url) is not None:
+            again = own_bookmark(db, me, url, kind=captured.kind, audience=request.audience)
+            if again is not None:
+                ready = _bookmark_again(db, files, given, request, again, default_lang)
+                if isinstance(ready, ToWrite):
+                    check(again.record.audience or PUBLIC, ready.draft.audience)
+                return ready
+            return _new_bookmark(db, given, request, default, default_lang)
+        audience = audience_of(request.audience, captured.audience, default)
+        if request.path is not None:
+            check(SavedFiles(db).limit(db, captured, None) or PUBLIC, audience)
+        return ToWrite(Draft(captured, audience, traces=request.keep_metadata))
+    source, returned = source_of(db, file), ReturnedItems(db, me)
+    source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
+    readers = Readers(default, request.audience, captured.audience, widen=True)
+    planned = plan_file(db, file, readers, source, traces=request.keep_metadata)
+    if planned.before is None:
+        check(planned.left or SavedFiles(db).limit(db, alone, source) or PUBLIC, planned.audience)
+    newest = None if planned.before is None else get(db, planned.before)
+    if newest is not None and planned.is_same and _says_all(newest.record, request):
+        moved = planned.moved_from
+        return Unchanged(newest.record, None if moved is None else (moved, file.path), tuple(returned.found))
+    draft, note = next_version(db, files, planned, alone, default_lang=default_lang)
+    notes = [] if note is None else [note]
+    if planned.left is not None and source is not None:
+        attached = attachments_of(db, [source.item], people)
+        shown_too = sum(one.now != one.audience for one in attached)
+        if names := [
+            repr(one.item.title) for one in attached if widens(one.audience, planned.audience, people)
+        ]:
+            notes.append(
+                f"the new readers do not get {', '.join(names)}; import the note together with these files"
+            )
+        notes.append(_note_on_other(audience_label(people, planned.left), source.item, shown_too))
+    draft = replace(
+        draft,
+        captured=_with_fields(draft.captured, request),
+        traces=request.keep_metadata,
+    )
+    return ToWrite(draft, tuple(notes))
+
+
+def _new_bookmark(
+    db: sqlite3.Connection, given: Given, request: PublishRequest, default: str, default_lang: str
+) -> ToWrite:
+    captured, page = given.captured, given.page
+    audience = audience_of(request.audience, captured.audience, default)
+    notes = [] if page.problem is None else [f"saved without the page's text: {page.problem}"]
+    if audience != PRIVATE and (reason := _held_back(given, request)) is not None:
+        audience = PRIVATE
+        notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
+    said = _with_fields(_named_by(page, captured, default_lang), request)
+    return ToWrite(Draft(said, audience, page=page.text), tuple(notes))
+
+
+def _bookmark_again(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    given: Given,
+    request: PublishRequest,
+    before: Held,
+    default_lang: str,
+) -> ToWrite | Unchanged:
+    item, record, page = before.record.body, before.record, given.page
+    was = record.audience or PUBLIC
+    if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
+        other = _new_bookmark(db, given, request, was, default_lang)
+        behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
+        return replace(other, notes=(*other.notes, *behind, _note_on_other(was, record.item_id)))
+    notes = [] if page.problem is None else [f"the page was not read this time: {page.problem}"]
+    if page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
+        # The user has shared the address, and nothing of what is behind it.
+        page = WebPage()
+        notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
+    note = as_written(db, record, note_of(db, files, item))
+    is_new = request.text is not None and request.text != note
+    if not is_new and _says_all(record, request) and page.text in ("", page_text(db, record)):
+        return Unchanged(record, notes=tuple(notes))
+    said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
+    draft = Draft(
+        _with_fields(said if has_page(record) else _named_by(page, said, default_lang), request),
+        was,
+        record.item_id,
+        replaced_by_next(db, record.item_id, record.author),
+        () if is_new else item.links,
+        page=page.text,
+    )
+    return ToWrite(draft, tuple(notes))
+
+
+def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
+    """Say what a bookmark for another audience lacks. It is not copied: it was written for other readers."""
+    lacks = []
+    if before.payload is not None and not new.text:
+        lacks.append("note")
+    if before.tags and not new.tags:
+        lacks.append("tags")
+    if not lacks:
+        return ()
+    return (
+        f"this new item lacks the earlier {' and '.join(lacks)}; publish it again with what you want in it",
+    )
+
+
+def _named_by(page: WebPage, captured: Captured, default_lang: str) -> Captured:
+    """Give a bookmark the language of its page, and its title unless the user chose one."""
+    if page.title and captured.title == address_title(captured.url or ""):
+        captured = replace(captured, title=page.title)
+    return replace(captured, lang=guess_language(page.text, default_lang)) if page.text else captured
+
+
+def _held_back(given: Given, request: PublishRequest) -> str | None:
+    """Say why a bookmark is not shared; None if it may be, or if the user named its readers."""
+    if request.audience is not None or given.captured.audience is not None:
+        return None
+    return IN_PRIVATE_NETWORK if given.page.is_private else private_reason(request.url or "")
+
+
+def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:
+    along = f", with its {'attachment' if attachments == 1 else 'attachments'}" if attachments else ""
+    return Notice(
+        f'the earlier item with the audience "{audience}" stays{along}',
+        NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)}),
+    )
+
+
+def _says_all(record: Record, request: PublishRequest) -> bool:
+    """Tell whether a version has the fields that a request gives."""
+    item = record.body
+    return (
+        isinstance(item, Item)
+        and (request.title is None or " ".join(request.title.split()) == item.title)
+        and set(clean_tags(request.tags)) <= set(item.tags)
+        and request.kind in (None, record.kind)
+        and given_language(request.lang) in (None, item.lang)
+        and given_folder(request.folder) in (None, item.path)
+        and request.dated in (None, record.dated)
+    )
+
+
+def _with_fields(captured: Captured, request: PublishRequest) -> Captured:
+    tags = tuple(dict.fromkeys((*captured.tags, *clean_tags(request.tags))))
+    return replace(
+        captured,
+        title=request.title or captured.title,
+        tags=tags,
+        kind=ItemKind(request.kind) if request.kind is not None else captured.kind,
+        lang=given_language(request.lang) or captured.lang,
+        dated=request.dated if request.dated is not None else captured.dated,
+    )
+
+
+def given_language(given: str | None) -> str | None:
+    if given is None:
+        return None
+    try:
+        return language_tag(given)
+    except ValueError as error:
+        raise DomainError(ErrorCode.BAD_REQUEST, str(error), f"give {LANGUAGE_HINT}") from None
+
+
+def title_from(text: str) -> str:
+    """Make a title of a text's first line."""
+    first = first_line(without_comments(text), strip="#") or "Untitled"
+    return first if len(first) <= 80 else first[:79] + "…"

@@ -1,0 +1,120 @@
+"""Own items that came from friends or other devices: which file each of them was published from."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+from functools import cache, partial
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.text.ancestry import Ancestry
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.library.contents.payloads import content_sizes, is_content_of
+from pknd.library.versions.suggestions import keeps_edits
+from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.social.own_settings import shares_state
+from pknd.storage.store.social.recovery import recovery_progress
+from pknd.storage.store.sources.source_files import Source, SourceFile
+
+
+class ReturnedItems:
+    """Own items that no file is noted for, of a home that lost its database or is one of several.
+
+    `found` are the files that were met again, each with its item.
+    """
+
+    def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
+        self.found: list[Source] = []
+        self._rows: dict[int, list[int]] = {}
+        """By the size of their content, as far as no file had that size."""
+        self._named: dict[tuple[int, str | None], list[Record]] = {}
+        self._me = me
+        self._taken: set[Cid] = set()
+        self._is_shared = shares_state(db)
+        if recovery_progress(db) is None and last_rollback(db) is None and not self._is_shared:
+            return
+        is_joint = cache(partial(keeps_edits, db))
+        # A file here may be older than the item that another machine or a colleague has gone on with.
+        for length, row, item, is_head in db.execute(
+            "SELECT payload.size, record.rowid, record.item, record.head"
+            " FROM payload JOIN record ON record.rowid = payload.record"
+            " WHERE record.author = ? AND record.shown AND record.item NOT IN (SELECT item FROM source)"
+            " ORDER BY NOT record.head, record.rowid",
+            (me,),
+        ):
+            if is_head or self._is_shared or is_joint(Cid(item)):
+                self._rows.setdefault(length, []).append(row)
+
+    def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
+        """The item with the name and exactly the content of a file, once; of several the one of its title.
+        Reads and hashes the file where an item has its size, so for a thread."""
+        if not self._rows and not self._named:
+            return None
+        alike = [record for size in content_sizes(captured) for record in self._with(db, size, captured.name)]
+        for record in sorted(alike, key=lambda one: not _says_the_same(one, captured)):
+            if record.item_id not in self._taken and has_content(record, captured):
+                self._taken.add(record.item_id)
+                self._named[_place_of(record)].remove(record)
+                # With no digest it counts as changed, and its next version says what the file says.
+                digest = file.digest if _says_the_same(record, captured) else b""
+                source = Source(replace(file, digest=digest), record.item_id, record.id)
+                self.found.append(source)
+                return source
+        return None
+
+    def caught_up(
+        self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
+    ) -> Source:
+        """Go on from the current version of a changed file, if another machine has published that change."""
+        if self._is_shared and source.digest != file.digest and source.path == file.path:
+            found = versions(db, source.item)
+            # Where edits are kept, a merge has replaced the file's version at once.
+            earlier = Ancestry({one.record.id: one.record.replaces for one in found}).upto([source.record])
+            is_joint = keeps_edits(db, source.item)
+            for record in (
+                one.record for one in found if one.head or (is_joint and one.record.id not in earlier)
+            ):
+                is_other = record.author == self._me and record.id != source.record
+                if is_other and _says_the_same(record, captured) and has_content(record, captured):
+                    self.found.append(Source(file, source.item, record.id))
+                    return self.found[-1]
+        return source
+
+    def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
+        """List the items that have a content of so many bytes, and the name."""
+        for row in self._rows.pop(size, ()):
+            held = get_row(db, row)
+            if held is not None and isinstance(held.record.body, Item):
+                self._named.setdefault(_place_of(held.record), []).append(held.record)
+        return self._named.get((size, name), [])
+
+
+def _place_of(record: Record) -> tuple[int, str | None]:
+    item = record.body
+    if not isinstance(item, Item) or item.payload is None:
+        raise TypeError(f"a {record.kind} without a content")
+    return item.payload.size, item.name
+
+
+def _says_the_same(record: Record, captured: Captured) -> bool:
+    item = record.body
+    if isinstance(item, Item) and item.payload is not None and not is_text(item.payload):
+        # Its title and text come from the content, which is the same.
+        return True
+    return isinstance(item, Item) and (item.title, item.tags, record.kind, record.dated) == (
+        " ".join(captured.title.split()),
+        captured.tags,
+        ItemKind.PAGE if (record.kind, captured.kind) == (ItemKind.PAGE, ItemKind.NOTE) else captured.kind,
+        captured.dated,
+    )
+
+
+def has_content(record: Record, captured: Captured) -> bool:
+    """Tell whether a version has exactly the content of a file; reads and hashes it."""
+    item = record.body
+    if not isinstance(item, Item) or (payload := item.payload) is None:
+        return False
+    return any(is_content_of(captured, payload, traces=traces) for traces in (False, True))

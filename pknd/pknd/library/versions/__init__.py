@@ -1,0 +1,1 @@
+"""Versions of an item: the current ones, their joined text, and who may write the next."""

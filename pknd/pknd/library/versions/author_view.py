@@ -1,0 +1,68 @@
+"""The author's view of an item: with the hidden comments that its readers do not get."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import AsyncGenerator
+from dataclasses import replace
+
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.records.hidden import inserted
+from pkn_protocol.records.ids import AuthorId
+from pknd.base.services import PayloadContent
+from pknd.formats.capture.syntax.comments import comments_in, without_comments
+from pknd.library.contents.hidden_comments import insertions_of, own_text
+from pknd.library.contents.reader import ContentReader
+from pknd.library.references import find_item
+from pknd.library.versions.joined import Joined
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.store import Store
+
+
+def with_hidden(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    held: Held | Joined,
+    detail: ItemDetail,
+    me: AuthorId,
+    *,
+    in_text: bool,
+) -> ItemDetail:
+    """List the comments of a text. They stand in it only with `in_text`, also those of earlier programs."""
+    if detail.text is None:
+        return detail
+    whole = (
+        held.own_text(db, files, me)
+        if isinstance(held, Joined)
+        else own_text(db, files, held, detail.text, me)
+    )
+    return replace(
+        detail,
+        text=whole if in_text else without_comments(detail.text, detail.media_type),
+        hidden_comments=comments_in(whole, detail.media_type),
+    )
+
+
+async def own_payload(
+    store: Store, contents: ContentReader, ref: str, *, timeout_s: float, first: int, last: int | None
+) -> PayloadContent:
+    """Read a content, or those bytes of it, as the user wrote it, for a file of theirs."""
+    insertions = await store.read(lambda db: insertions_of(db, find_item(db, ref).record))
+    if not insertions:
+        return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)
+    shared = await contents.payload(ref, timeout_s=timeout_s, saves=True)
+    whole = inserted(b"".join([chunk async for chunk in shared.chunks]), insertions)
+    return content_of(whole, shared.media_type, shared.name, first, last)
+
+
+def content_of(
+    whole: bytes, media_type: str, name: str | None, first: int, last: int | None
+) -> PayloadContent:
+    """Make a content of bytes, of which those from `first` on and before `last` are read."""
+    first, part = min(first, len(whole)), whole[first:last]
+
+    async def chunks() -> AsyncGenerator[bytes, None]:
+        yield part
+
+    return PayloadContent(media_type, len(whole), name, chunks(), first, first + len(part))

@@ -1,0 +1,83 @@
+"""The versions of an item, as they are listed and named."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.items import Contributor, History, Version
+from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.records.ids import AuthorId, cid_text, did_key
+from pkn_protocol.records.model import Item, Record
+from pknd.library.references import version_numbers
+from pknd.library.versions.suggestions import accepted_by_version
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.relayed import name_passed_on
+
+
+def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
+    """The versions held of an item, newest first."""
+    item = held.record.item_id
+    found = versions(db, item)
+    numbers = version_numbers(found, item)
+    found.sort(key=lambda one: numbers[one.record.id], reverse=True)
+    writers = {
+        version: Contributor(*writer_of(db, view, comment), own=comment.author == view.me)
+        for version, comment in accepted_by_version(db, item).items()
+    }
+    shapes = (
+        replace(version_of(one, numbers[one.record.id], view), suggested_by=writers.get(one.record.id))
+        for one in found
+    )
+    return History(cid_text(item), tuple(shapes))
+
+
+def version_of(held: Held, number: int, view: PeopleView) -> Version:
+    """The shape of a version."""
+    record, item = held.record, held.record.body
+    if not isinstance(item, Item):
+        raise TypeError(f"a {record.kind} is no item")
+    name, claimed = view.name(record.author)
+    cid = cid_text(record.id)
+    return Version(
+        id=cid,
+        time=record.time,
+        author=did_key(record.author),
+        author_name=name,
+        author_claimed=claimed,
+        title=item.title,
+        size=0 if item.payload is None else item.payload.size,
+        replaces=tuple(map(cid_text, record.replaces)),
+        head=held.head,
+        own=record.author == view.me,
+        # The id of an item's first version is the item's, and means the newest.
+        ref=cid if held.head or record.item is not None else cid + FIRST_VERSION,
+        number=number,
+        hidden=None if held.shown else _why_hidden(record, view),
+    )
+
+
+def _why_hidden(record: Record, view: PeopleView) -> str:
+    if not record.understood:
+        return "newer"
+    return "not-author" if record.author in view.distances else "stranger"
+
+
+def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
+    """The did:key of a person, what to call them, and whether they only claim that name."""
+    name, claimed = view.name(author)
+    return did_key(author), name, claimed
+
+
+def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
+    """As `named`; of somebody who is not known here, the name that came with the remarks that others pass on.
+
+    Only sealed remarks are passed on.
+    """
+    author = remark.author
+    if remark.audience is not None and author not in view.names and view.petname(author) is None:
+        name = name_passed_on(db, author)
+        if name is not None:
+            return did_key(author), name, True
+    return named(view, author)

@@ -1,0 +1,108 @@
+"""The joined text of several current versions, as a reader gets it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.items import ItemDetail, Linked
+from pkn_protocol.control.references import split_version
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
+from pknd.base.services import PayloadContent
+from pknd.library.contents.reader import ContentReader
+from pknd.library.contents.saved_files import allowed_by, note_saved
+from pknd.library.links.resolved import links_in
+from pknd.library.links.tables import missing_in
+from pknd.library.references import current_version, find_item
+from pknd.library.versions.author_view import content_of
+from pknd.library.versions.joined import Joined, heads_beside, join, joined_heads
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.store import Store
+
+
+async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s: float) -> Joined | None:
+    """Join the current versions of an item, if it has several. `ITEM@3` means that version alone."""
+    if split_version(ref)[1] is not None:
+        return None
+    heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
+    return await fetch_joined(store, contents, heads, timeout_s) if heads else None
+
+
+async def fetch_current(store: Store, contents: ContentReader, item: Cid, timeout_s: float) -> Joined | None:
+    """Read an item's text as its readers see it; None if it has none, or that cannot be had."""
+    head = await store.read(lambda db: current_version(db, item))
+    if head is None:
+        return None
+    heads = await store.read(lambda db: heads_beside(db, head))
+    joined = await fetch_joined(store, contents, heads, timeout_s)
+    return joined or await fetch_joined(store, contents, [head], timeout_s)
+
+
+async def fetch_joined(
+    store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
+) -> Joined | None:
+    """Join versions. Their texts and those of their ancestors are fetched for at most `timeout_s`."""
+    clock = asyncio.get_running_loop().time
+    deadline, tried, missing = clock() + timeout_s, set[Cid](), list[Held]()
+    while (joined := await store.read(lambda db: join(db, store.files, wanted, missing.append))) is None:
+        held = next((one for one in missing if one.record.id not in tried), None)
+        if held is None or clock() >= deadline:
+            break
+        tried.add(held.record.id)
+        # Without room for the text the versions stay apart, and the reader is told of them.
+        with contextlib.suppress(DomainError):
+            await contents.bring(held, max(deadline - clock(), 0.0))
+    return joined
+
+
+def once_each(db: sqlite3.Connection, files: BlockFiles, listed: Sequence[Held]) -> list[Held]:
+    """List versions that read as one text once."""
+    first = {held.record.item_id: held for held in reversed(listed)}
+    return [one for one in listed if first[one.record.item_id] is one or not joined_heads(db, files, one)]
+
+
+def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | None) -> ItemDetail:
+    """Describe the joined text instead of that of one version."""
+    if joined is None:
+        return replace(detail, shown=(detail.id,))
+    linked, targets = joined_links(db, joined)
+    return replace(
+        detail,
+        shown=tuple(map(cid_text, joined.ids)),
+        text=joined.text,
+        size=len(joined.text.encode()),
+        title=joined.title,
+        tags=joined.tags,
+        linked=linked,
+        targets=targets,
+        missing_links=missing_in(db, joined.versions[0].record, joined.text, targets),
+    )
+
+
+def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, ...], dict[str, str]]:
+    """As `links_in`, from the tables of all joined versions."""
+    links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
+    linked = dict.fromkeys(one for found, _ in links for one in found)
+    return tuple(linked), {href: item for _, targets in links for href, item in targets.items()}
+
+
+async def joined_payload(
+    env: Environment, joined: Joined, first: int, last: int | None, *, hidden: bool, saves: bool
+) -> PayloadContent:
+    """Give the joined text as a content. With `hidden` or `saves` it may become a file."""
+    store, me, data = env.store, env.keys.author, joined.text.encode()
+    records = [one.record for one in joined.versions]
+    record = next((one for one in records if one.author != me), records[0])
+    if hidden or saves:
+        await note_saved(store, data, len(data), allowed_by(record, me), item=record.item_id, is_text=True)
+    if hidden:
+        data = (await store.read(lambda db: joined.own_text(db, store.files, me))).encode()
+    name = record.body.name if isinstance(record.body, Item) else None
+    return content_of(data, joined.media_type, name, first, last)

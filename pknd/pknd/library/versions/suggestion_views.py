@@ -1,0 +1,73 @@
+"""Suggestions and the right to edit, as the control API shows them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.comments import Comment, SuggestedChange
+from pkn_protocol.control.items import THROUGH_AUTHOR, Contributor, ItemDetail, TextState, WaitingEdits
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.suggestions import ACCEPTED, HEADING
+from pknd.library.versions.editors import accepting_device, way_to_edit
+from pknd.library.versions.joined import Joined
+from pknd.library.versions.successors import is_own
+from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held
+
+
+def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequence[Comment]) -> list[Comment]:
+    """Add to comments the changes that they suggest."""
+    found = {cid_text(one.record.id): one for one in suggestions_among(db, held)}
+
+    def described(comment: Comment) -> Comment:
+        if (one := found.get(comment.id)) is None or comment.edited is not None:
+            return comment
+        change = SuggestedChange(
+            state=one.state,
+            diff=one.patch.diff and f"--- before\n+++ suggested\n{one.patch.diff}",
+            message=f"\n{comment.text}".rpartition(f"\n{HEADING}\n")[0].strip(),
+            title=one.patch.title,
+            tags_added=one.patch.tags_added,
+            tags_removed=one.patch.tags_removed,
+            is_edit=one.patch.is_edit,
+            decision=None if one.decision is None else cid_text(one.decision.id),
+        )
+        return replace(comment, suggestion=change)
+
+    return [described(comment) for comment in shown]
+
+
+def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
+    """Say how the user can change an item, and credit the people whose suggestions it has."""
+    credited = {one.author: one for one in detail.contributors}
+    for one in detail.comments:
+        if one.suggestion is not None and one.suggestion.state == ACCEPTED:
+            credited.setdefault(
+                one.author, Contributor(one.author, one.author_name, one.author_claimed, one.own)
+            )
+    way = way_to_edit(db, held, view)
+    return replace(
+        detail,
+        contributors=tuple(credited.values()),
+        editing=way,
+        waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
+        decides=is_own(db, held, view.me),
+        friends_edit=accepting_device(db, held) is not None,
+    )
+
+
+def _waiting(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> WaitingEdits | None:
+    if detail.text is None or detail.text_state is not TextState.WHOLE:
+        return None
+    page, shown = (
+        Joined((held,), detail.text, detail.title, detail.tags, detail.media_type or ""),
+        detail.shown,
+    )
+    for cid, one in edits_by(db, held.record.item_id, view.me).items():
+        if one.state == OPEN and len(shown) < REPLACES and (changed := with_edits(page, [one])):
+            page, shown = changed, (*shown, cid_text(cid))
+    return None if shown == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown)

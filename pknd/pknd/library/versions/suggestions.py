@@ -1,0 +1,102 @@
+"""Suggested changes of an item, with its owner's decisions."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, Patch, patch_of
+from pkn_protocol.text.merge import merge_tags
+from pkn_protocol.text.patches import hunks_of, patched
+from pkn_protocol.values import value_class
+from pknd.library.versions.joined import Joined
+from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.remarks import own_remarks
+
+OPEN = "open"
+_DIFF_CHARS = 512 * 1024
+"""Of one person's newest suggestions on an item. A patch can unpack to 500 times its size."""
+
+
+@value_class
+class Suggested:
+    """A comment that suggests a change of the versions `base`."""
+
+    record: Record
+    base: tuple[Cid, ...]
+    patch: Patch
+    decision: Record | None
+
+    @property
+    def state(self) -> str:
+        return mark_of(self.decision) or OPEN
+
+
+def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
+    """Pick the suggestions from comments on one item."""
+    found, used = [], Counter[AuthorId]()
+    for record in (one.record for one in reversed(comments)):
+        if (
+            isinstance(record.body, Comment)
+            and used[record.author] < _DIFF_CHARS
+            and (patch := patch_of(record))
+        ):
+            used[record.author] += len(patch.diff)
+            if hunks_of(patch.diff) is not None:
+                found.append((record, record.body.base, patch))
+    decided = decisions_on(db, comments[0].record.item_id) if found else {}
+    return [Suggested(record, base, patch, decided.get(record.id)) for record, base, patch in reversed(found)]
+
+
+def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
+    """Find the edits that a friend sent to the owner of a page, oldest first."""
+    sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
+    return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
+
+
+def with_edits(base: Joined, edits: Sequence[Suggested]) -> Joined | None:
+    """Apply edits one after the other; None if one does not fit. Blocking."""
+    for patch in (one.patch for one in edits):
+        if (text := patched(base.text, patch.diff)) is None:
+            return None
+        tags = merge_tags(patch.tags_removed, [base.tags, patch.tags_added])
+        base = replace(base, text=text, title=patch.title or base.title, tags=tags)
+    return base
+
+
+def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
+    """Find the owner's reply to each suggestion. An acceptance counts before a refusal."""
+    owner = owner_of(db, item)
+    replies = [] if owner is None else own_remarks(db, item, "comment", owner)
+    return {
+        one.record.body.about: one.record
+        for mark in (DECLINED, ACCEPTED)
+        for one in replies
+        if isinstance(one.record.body, Comment) and one.record.body.mark == mark
+    }
+
+
+def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
+    """Find the suggestion that each version came from."""
+    return {
+        version: held.record
+        for cid, reply in decisions_on(db, item).items()
+        if isinstance(reply.body, Comment) and (held := get(db, cid)) is not None
+        for version in reply.body.base
+    }
+
+
+def mark_of(reply: Record | None) -> str | None:
+    return reply.body.mark if reply is not None and isinstance(reply.body, Comment) else None
+
+
+def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether edits of an item outlast a change of its file, because other people write on it."""
+    if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
+        return True
+    return ACCEPTED in map(mark_of, decisions_on(db, item).values())

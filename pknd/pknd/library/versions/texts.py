@@ -1,0 +1,122 @@
+"""Texts of versions to merge or compare, fetched from peers where they are missing."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.merge import marks_left
+from pknd.base.errors import DomainError
+from pknd.library.contents.reader import ContentReader
+from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import Held, get
+
+T = TypeVar("T")
+
+
+class VersionTexts:
+    """Texts by version, for one request that may take `timeout_s`. `known` has None for a missing one."""
+
+    def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:
+        self._env = env
+        self._contents = contents
+        self._deadline = env.monotonic() + timeout_s
+        self.known: dict[Cid, str | None] = {}
+
+    async def need(self, held: Held) -> str:
+        """Return the text of a version.
+
+        Raises:
+            DomainError: it is no text, too long, or cannot be had.
+        """
+        item = held.record.body
+        if not isinstance(item, Item) or (item.payload is not None and not is_text(item.payload)):
+            title = item.title if isinstance(item, Item) else held.record.kind
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{title!r} is not a text",
+                NextStep(Step.RESTORE_VERSION, {"item": cid_text(held.record.item_id)}),
+            )
+        if item.payload is not None and item.payload.size > SHOWN_TEXT_BYTES:
+            raise DomainError(
+                ErrorCode.TOO_LARGE,
+                f"{item.title!r} has more than {SHOWN_TEXT_BYTES} bytes",
+                "get the versions as files, and compare those",
+            )
+        if item.payload is not None:
+            await self._contents.need(held, self._left())
+        text = await self._read(held)
+        if text is None:
+            raise DomainError(ErrorCode.UNREACHABLE, f"the text of {item.title!r} cannot be read")
+        self.known[held.record.id] = text
+        return text
+
+    async def look_for(self, cid: Cid) -> None:
+        """Have a text in `known` if it can be had."""
+        held = await self._env.store.read(lambda db: get(db, cid))
+        self.known[cid] = None
+        if held is not None:
+            with contextlib.suppress(DomainError):
+                await self.need(held)
+
+    async def _read(self, held: Held) -> str | None:
+        item, files = held.record.body, self._env.store.files
+        if isinstance(item, Item) and item.payload is None:
+            return ""
+        return await self._env.store.read(lambda db: read_text(db, files, held, most=SHOWN_TEXT_BYTES))
+
+    def _left(self) -> float:
+        return max(self._deadline - self._env.monotonic(), 0.0)
+
+
+class MissingText(LookupError):
+    """A text that nobody has looked for yet."""
+
+    def __init__(self, cid: Cid) -> None:
+        super().__init__(cid)
+        self.cid = cid
+
+
+def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
+    """Look texts up; raises MissingText for one that was not looked for."""
+
+    def text_of(cid: Cid) -> str | None:
+        if cid not in known:
+            raise MissingText(cid)
+        return known[cid]
+
+    return text_of
+
+
+async def compared(work: Callable[[], T]) -> T:
+    """Compare texts in a thread.
+
+    Raises:
+        DomainError: it would take too long.
+    """
+    try:
+        return await asyncio.to_thread(work)
+    except TooDifferent:
+        raise DomainError(
+            ErrorCode.TOO_LARGE,
+            "the versions are too long and too different to be compared",
+            "get them as files, and compare those",
+        ) from None
+
+
+def check_marks(text: str, sources: Sequence[str]) -> None:
+    if marks := marks_left(text, sources):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"{marks} marks of conflicts are still in the text",
+            "keep one wording of each, and take out the lines that begin with <<<<<<<, ======= and >>>>>>>",
+        )

@@ -1,0 +1,1 @@
+"""Named circles: their members, keys and admins."""

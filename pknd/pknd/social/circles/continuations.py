@@ -1,0 +1,90 @@
+"""Continuations of a circle: founding one, and choosing among them (SPEC, Several admins, Continuing)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.invitations.invitation import Invitation
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import named_circles
+from pkn_protocol.teams.changes import Add, Link, sign_change
+from pkn_protocol.teams.continuing import carried_over, may_offer
+from pkn_protocol.teams.log import ORIGINAL
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.circles.departures import write_departure
+from pknd.social.circles.team_upkeep import note_compared
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.social.circles import choose_circle, rosters
+from pknd.storage.store.social.people import claimed_names, device_block
+from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
+
+
+def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) -> list[Record]:
+    """Begin a continuation with the user as its admin, and return the departures. Raises DomainError."""
+    me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
+    seat = Add(me, names.get(me, ""), admin=True, continues=True)
+    first = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
+    add_changes(db, {first: device_block(db, env.keys.device) or b""}, root=first.id, now=now)
+    follow(db, old.id, first.id)
+    note_compared(db, old.id, now)
+    writer = TeamWriter(db, env, old.id)
+    writer.write(*carried_over(old, me, names))
+    key = writer.key()
+    return [
+        record
+        for person in sorted(writer.team.former)
+        for record in write_departure(db, env, old.id, key, person, withheld=False)
+    ]
+
+
+def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
+    """Be in a circle as the changes from one root make it. That answers all offers so far."""
+    choose_root(db, circle, root)
+    choose_circle(db, circle, is_in=True)
+    for other in continuations(db):
+        if other.id == circle:
+            note_answered(db, other)
+
+
+def note_answered(db: sqlite3.Connection, offer: Team) -> None:
+    put_setting(db, f"answered:{offer.log.root.hex()}", b"1")
+
+
+def root_of(circle: AnyCircle) -> bytes:
+    return circle.log.root if isinstance(circle, Team) else ORIGINAL
+
+
+def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
+    """List the continuations that wait for the user's answer."""
+    return [
+        one
+        for one in continuations(db)
+        if one.owner not in blocked
+        and get_setting(db, f"answered:{one.log.root.hex()}") is None
+        and may_offer(one, known_circle(db, one.id), me)
+    ]
+
+
+def alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
+    """List all that the user could follow instead, the newest last: original circles and continuations."""
+    continued, listed = continuations(db), named_circles(rosters(db))
+    originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
+    return [
+        one
+        for one in (*originals, *continued)
+        if one is not None
+        and me in one.people
+        and ((held := known_circle(db, one.id)) is None or root_of(held) != root_of(one))
+    ]
+
+
+def follow_link(db: sqlite3.Connection, me: AuthorId, circle: str, link: Invitation, key: bytes) -> None:
+    """Follow the continuation into which the inviter made a link. Any other host could invent one."""
+    for one in continuations(db):
+        has_link = any(act.key == key and link.is_by(made.author) for made, act in one.log.acts(Link))
+        if one.id == circle and has_link and may_offer(one, known_circle(db, circle), me):
+            follow(db, circle, one.log.root)

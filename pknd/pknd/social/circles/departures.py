@@ -1,0 +1,124 @@
+"""Departures from named circles: an admin writes them, and every member applies them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterable
+
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.departures import KIND, departure_fields, departure_part
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record, Unknown
+from pknd.social.circles.team_keys import circle_key
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of
+from pknd.storage.store.records.floors import floor_of
+from pknd.storage.store.records.former_members import former_members
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import decoded
+
+
+def writing_key(db: sqlite3.Connection, view: PeopleView, circle: str) -> EpochKey | None:
+    """Return the key that a circle's members write under; None if the user is not in it, or it has ended."""
+    return circle_key(db, view.circles[circle]) if circle in view.circles else None
+
+
+def write_sealed(
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: str,
+    epoch: EpochKey,
+    kind: str,
+    fields: Iterable[dict[str, Value]],
+    *,
+    expires: int | None = None,
+) -> list[Record]:
+    """Sign and store records of a kind without a class, all with one time. Return those that travel."""
+    keys, now, written = env.keys, env.now(), []
+    for extra in fields:
+        record = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=now,
+            kind=kind,
+            body=Unknown(),
+            audience=circle,
+            expires=expires,
+            extra=extra,
+        )
+        wire = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
+        if ingest(db, wire, now=now, inner=record).status is Status.ADDED:
+            written.append(wire)
+    return written
+
+
+def write_departure(
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: str,
+    epoch: EpochKey,
+    person: AuthorId,
+    *,
+    withheld: bool = True,
+) -> list[Record]:
+    """List all that is held of a person in a circle as valid, with or without the `withheld` records."""
+    rows = db.execute(
+        "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
+        " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
+        (person, circle, withheld),
+    )
+    floor = floor_of(db, person)
+    fields = departure_fields(person, [cid for (cid,) in rows], floor=None if floor is None else floor.time)
+    return write_sealed(db, env, circle, epoch, KIND, fields)
+
+
+def departures_due(
+    db: sqlite3.Connection, view: PeopleView
+) -> dict[tuple[AuthorId, str], list[Record] | None]:
+    """Find the people whose departure records the store has not applied; None for those who are back."""
+    said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
+    for author, circle, block in rows:
+        if author in view.removers(circle) and isinstance(named := decoded(block).extra.get("person"), bytes):
+            said[named, circle].append(decoded(block))
+    applied = former_members(db)
+    due: dict[tuple[AuthorId, str], list[Record] | None] = {}
+    for circle in view.circles:
+        due |= {(one, circle): None for one in view.members(circle) if (one, circle) in applied}
+        for person in view.former_members(circle):
+            if applied.get((person, circle)) != _digest(view, circle, person, said[person, circle]):
+                due[person, circle] = said[person, circle]
+    return due
+
+
+def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
+    """Bring the store in line with the view. Return whether refused records may come again."""
+    again = False
+    for (person, circle), records in departures_due(db, view).items():
+        if records is None:
+            apply_return(db, circle, person)
+        else:
+            parts = [part for one in records if (part := departure_part(one)) is not None]
+            again |= apply_departure(
+                db,
+                circle,
+                person,
+                parts,
+                _digest(view, circle, person, records),
+                complete=_is_unseated(view, circle, person),
+            )
+    return again
+
+
+def _is_unseated(view: PeopleView, circle: str, person: AuthorId) -> bool:
+    """No remover knew of such a person, so no departure will come."""
+    return circle in view.teams and person in view.teams[circle].never_seated
+
+
+def _digest(view: PeopleView, circle: str, person: AuthorId, records: list[Record]) -> bytes:
+    return digest_of(records) + (b"void" if _is_unseated(view, circle, person) else b"")

@@ -1,0 +1,76 @@
+"""New keys for the own circles after a device of one of their readers was removed."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Mapping
+
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import name_in
+from pknd.social.circles.rosters import write_roster
+from pknd.social.trust.own_circles import write_grants
+from pknd.social.trust.view import read_view
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.removed_devices import is_complete, removed_at
+from pknd.storage.store.social.circles import circles_of, end_epoch
+from pknd.storage.store.social.own_settings import undo_void_settings
+from pknd.storage.store.social.teams import (
+    roster_circles,
+)
+
+MOST_REMOVALS = 5
+"""Removed devices of another person that get new keys at once, within `REMOVALS_MS`."""
+REMOVALS_MS = 30 * 24 * 3_600_000
+
+
+def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
+    """The removed devices that may still have current keys.
+
+    An own one waits for all parts of its removal: until then the thief's records say who the readers are.
+    Those of a person who removes many wait too. They may be invented, but that cannot be told: members give
+    keys to devices that are unknown here.
+    """
+    me = env.keys.author
+    if removed_at(db, me, env.keys.device) is not None:
+        return []
+    rows = db.execute(
+        "SELECT author, device FROM device_retraction WHERE author NOT IN ("
+        " SELECT author FROM device_retraction WHERE author <> ? AND renewed > max(0, ?)"
+        " GROUP BY author HAVING count(DISTINCT device) >= ?"
+        ") GROUP BY author, device HAVING NOT max(renewed)",
+        (me, env.now() - REMOVALS_MS, MOST_REMOVALS),
+    )
+    return [
+        (author, device) for author, device in rows.fetchall() if author != me or is_complete(db, me, device)
+    ]
+
+
+def renew_circles(
+    db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
+) -> list[Record]:
+    """Begin a new epoch in each own circle that a removed device could read; return the grants.
+
+    `intruders` leave the named circles under which they are listed.
+    """
+    due = renewals_due(db, env)
+    db.executemany(
+        "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",
+        [(env.now(), *one) for one in due],
+    )
+    undo_void_settings(db, env.keys.author, now=env.now())
+    # Quotas play no part here.
+    view = read_view(db, env.keys.author, max_disk=0)
+    robbed = {author for author, _ in due}
+    grants: list[Record] = []
+    for circle in circles_of(db, view.me):
+        if robbed.isdisjoint({view.me, *view.readers(circle)}):
+            continue
+        end_epoch(db, view.me, circle)
+        if circle in view.circles and (named := roster_circles(db, view.me).get(circle)) is not None:
+            leaving = (intruders or {}).get(circle, ())
+            members = {one: first for one, first in named.last.members.items() if one not in leaving}
+            grants += write_roster(db, env, named.name, members, begin=True)
+        elif name_in(circle) is None:
+            grants += write_grants(db, env, circle, view.readers(circle))
+    return grants

@@ -1,0 +1,281 @@
+"""Named circles: the rosters that their owner writes, and the keys that every member gives on.
+
+Until a circle has several admins, all changes of its members go through `write_roster`.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
+from pkn_protocol.records.circles import EpochKey, seal_box
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import EARLIER_KEYS
+from pkn_protocol.records.membership import Membership
+from pkn_protocol.records.model import Device, Grant, Record
+from pkn_protocol.records.recovery import BLOCKED
+from pkn_protocol.records.rosters import (
+    ROSTER_FIELD,
+    NamedCircle,
+    member_name,
+    name_in,
+    named_circle,
+    named_circles,
+    open_roster,
+    seal_roster,
+)
+from pkn_protocol.teams.team import AnyCircle
+from pknd.social.circles.departures import write_departure
+from pknd.social.trust.own_circles import TRUSTED, begin_epoch, sign_grants
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.removed_devices import is_void
+from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
+from pknd.storage.store.social.people import claimed_names, device_block, opinions
+from pknd.storage.store.social.teams import (
+    roster_circles,
+)
+
+MOST_CIRCLES = 256
+"""Named circles known here, beyond which only trusted people can add the user to more."""
+_FIELD_BYTES = 64
+"""For the keys and lengths of the fields `names` and `quit`, and for rounding."""
+
+
+def write_roster(
+    db: sqlite3.Connection,
+    env: Environment,
+    name: str,
+    members: Mapping[AuthorId, int],
+    *,
+    begin: bool,
+    start: int = 0,
+    names: Mapping[AuthorId, str] | None = None,
+    quits: bool = False,
+    barred: Collection[AuthorId] = (),
+) -> list[Record]:
+    """Say who is in an own circle from now on, each with the first epoch that they may read; return the
+    grants and departures.
+
+    `begin` an epoch whenever somebody leaves, or joins without the past. No member ever gets the epochs
+    before `start`. People keep their names unless `names` has others; a new one gets the name that they
+    claim. `quits`: the member who goes has asked for it. `barred` are leavers who may no longer come back.
+    """
+    me = env.keys.author
+    circle = named_circle(me, name)
+    before = named_circles(rosters(db)).get(circle)
+    held = epochs_of(db, me, circle)
+    time = max(env.now(), 0 if before is None else before.last.time + 1)
+    called = {**claimed_names(db), **({} if before is None else before.names), **(names or {})}
+    called = {one: member_name(called.get(one, "")) for one in (me, *members)}
+    if before is None:
+        membership = Membership().changed((), members, time)
+    else:
+        membership = before.last.membership.changed(before.members.union(barred), members, time)
+        begin |= before.is_forked
+        start = max(start, before.last.start)
+    farewell = [] if before is None else farewell_roster(db, env, before, members, membership)
+    # Any other key than that of the last roster may be known to somebody who has left since.
+    if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
+        begin_epoch(db, env, circle)
+        held = epochs_of(db, me, circle)
+    epoch, numbers = held[0].key, {} if before is None else before.epochs
+    number = numbers.get(epoch.tag, next_number(before))
+    read_by_all = max([start, *members.values()])
+    nonce = env.random_bytes(NONCE_BYTES)
+    # A full grant has no room for both. Members get the older keys one by one, too.
+    room = EARLIER_KEYS - (len("/".join(called.values()).encode()) + _FIELD_BYTES) // KEY_BYTES
+    grants = farewell + sign_grants(
+        db,
+        env,
+        epoch,
+        members,
+        earlier=[one.key for one in held[1:] if numbers.get(one.key.tag, -1) >= read_by_all][:room],
+        extra={
+            ROSTER_FIELD: seal_roster(
+                name,
+                number,
+                members,
+                owner=me,
+                epoch=epoch,
+                nonce=nonce,
+                membership=membership,
+                start=start,
+                names=called,
+                quit_at=time if quits else 0,
+            )
+        },
+        # The last roster counts, also if the clock was set back.
+        not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
+    )
+    for person in () if before is None else sorted(before.members - members.keys()):
+        grants += write_departure(db, env, circle, epoch, person)
+    return grants
+
+
+def farewell_roster(
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: NamedCircle,
+    members: Mapping[AuthorId, int],
+    membership: Membership,
+    changes: Cid | None = None,
+) -> list[Record]:
+    """End an epoch with a roster for those who leave: they cannot read the next one."""
+    last, epoch = circle.last, epoch_of(db, circle.last.tag)
+    if epoch is None or circle.members <= members.keys():
+        return []
+    staying = {one: first for one, first in last.members.items() if one in members}
+    nonce = env.random_bytes(NONCE_BYTES)
+    roster = seal_roster(
+        last.name,
+        last.number,
+        staying,
+        owner=last.owner,
+        epoch=epoch.key,
+        nonce=nonce,
+        membership=membership,
+        start=min(last.start, last.number),
+        changes=changes,
+    )
+    return sign_grants(
+        db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
+    )
+
+
+def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
+    """Give a person the last grants of the epochs with which they left circles."""
+    known = sorted(rosters(db), key=lambda one: one.order)
+    circles = named_circles(known)
+    last = {one.circle: one for one in known if person in one.members}
+    return [
+        block
+        for name, roster in last.items()
+        if person not in circles[name].people
+        for block in _owners_grants(db, roster.owner, roster.tag)
+    ]
+
+
+def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
+    """Write the last roster of an own circle again, with boxes for new devices. Earlier programs need that.
+
+    Only the device that wrote it does. Another one may have an old roster, and would make it the newest.
+    """
+    circle = roster_circles(db, env.keys.author).get(audience)
+    held = None if circle is None else get(db, circle.last.id)
+    if circle is None or held is None or held.record.by != env.keys.device:
+        return []
+    return write_roster(db, env, circle.name, circle.last.members, begin=False)
+
+
+def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
+    """Take a person out of all own circles; return the grants."""
+    grants: list[Record] = []
+    for circle in roster_circles(db, env.keys.author).values():
+        if person in circle.members.union(circle.leavers):
+            staying = {one: first for one, first in circle.last.members.items() if one != person}
+            grants += write_roster(db, env, circle.name, staying, begin=True, barred=[person])
+    return grants
+
+
+def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
+    """Find the own circles that two devices have changed at once: their rightful members, by name."""
+    blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
+    return {
+        circle.name: {one: first for one, first in circle.last.members.items() if one not in blocked}
+        for circle in roster_circles(db, me).values()
+        if circle.is_forked or circle.members & blocked
+    }
+
+
+def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
+    """Give each forked circle one roster and a key that no former member has; return the grants."""
+    forked = forked_circles(db, env.keys.author)
+    return [
+        grant
+        for name, members in forked.items()
+        for grant in write_roster(db, env, name, members, begin=True)
+    ]
+
+
+def next_number(circle: NamedCircle | None) -> int:
+    """The number of the epoch that would begin now."""
+    return 0 if circle is None else max(circle.epochs.values()) + 1
+
+
+def take_rosters(
+    db: sqlite3.Connection, env: Environment, given: Sequence[tuple[Record, Sequence[EpochKey]]]
+) -> bool:
+    """Take in what a peer gave of named circles that the user is in: verified `device` records, grants of the
+    owners, and keys for this device. Return whether anything was new.
+    """
+    me, now = env.keys.author, env.now()
+    keys = {opened[0].tag: opened[0] for _, opened in given if opened}
+    held = {one.key.tag: one for one in epochs(db)}
+    keys |= {tag: one.key for tag, one in held.items()}
+    found = [
+        (record, roster)
+        for record, _ in given
+        if isinstance(record.body, Grant)
+        and record.body.tag in keys
+        and (record.body.tag not in held or held[record.body.tag].author == record.author)
+        and not is_void(db, record)
+        and (roster := open_roster(record, keys[record.body.tag])) is not None
+        and (roster.tag not in held or name_in(held[roster.tag].circle) in (None, roster.name))
+    ]
+    known = named_circles(rosters(db))
+    circles = named_circles([*rosters(db), *(roster for _, roster in found)])
+    owners = {record.author for record, _ in found}
+    for record, _ in given:
+        if isinstance(record.body, Device) and record.author in owners:
+            ingest(db, record, now=now)
+    welcome = {me, *(author for author, one in opinions(db).items() if one.trust == TRUSTED)}
+    new = False
+    for record, roster in found:
+        circle = circles[roster.circle]
+        has_room = circle.owner in welcome or len(circles) <= MOST_CIRCLES
+        if circle.id not in known and not (me in circle.people and has_room):
+            continue
+        if ingest(db, record, now=now).status not in (Status.ADDED, Status.KNOWN):
+            continue
+        is_last = roster.tag == circle.last.tag
+        key = keys[roster.tag]
+        new |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
+        new |= circle.id not in known or known[circle.id].last != circle.last
+    return new
+
+
+def keys_for(
+    db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
+) -> Iterator[bytes]:
+    """Give a member's device the keys of epochs, whoever owns the circle.
+
+    Each comes in a grant for this device alone, with what is needed to check it: the owner's last grant of
+    the epoch, and the record of the device that signed that.
+    """
+    for tag in tags:
+        epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))
+        if epoch is not None and grants:
+            yield from grants
+            yield _for_device(env, epoch.key, circle.owner, device).block
+
+
+def _owners_grants(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
+    for grant in latest_grants(db, owner, tag):
+        if (block := device_block(db, grant.by)) is not None:
+            yield block
+        yield grant.block
+
+
+def _for_device(env: Environment, epoch: EpochKey, owner: AuthorId, device: DeviceId) -> Record:
+    box = seal_box(epoch.secret, device, env.random_bytes(KEY_BYTES))
+    return sign_record(
+        author=env.keys.author,
+        key=env.keys.device_key,
+        time=env.now(),
+        kind="grant",
+        body=Grant(epoch.tag, epoch.epoch_id, (box,), owner=owner),
+    )

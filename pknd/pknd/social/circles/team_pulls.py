@@ -1,0 +1,133 @@
+"""Both ends of a pull in the store: what a peer gets of a circle's changes and keys, and what is taken."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.records.bodies import KEY_BYTES
+from pkn_protocol.records.circles import seal_box
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.teams.changes import Change, Lost
+from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
+from pkn_protocol.teams.team import Team
+from pkn_protocol.values import value_class
+from pknd.social.circles.rosters import MOST_CIRCLES
+from pknd.social.circles.team_upkeep import ABSENCE_MS, compared_at, is_behind, note_compared
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.social.teams import (
+    add_changes,
+    add_secret,
+    arrivals_of,
+    device_blocks,
+    known_circle,
+    secret_of,
+    team_from,
+    team_of,
+)
+
+_MOST_ROOTS = 16
+"""Continuations of one circle that are kept without being followed."""
+
+
+@value_class
+class Pulled:
+    """A whole verified answer: changes with their `device` records, and secrets by change."""
+
+    circle: str
+    changes: Mapping[Change, bytes]
+    secrets: Mapping[Cid, bytes]
+    member: bool
+
+
+def answer_pull(
+    db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pull: m.Pull, *, with_keys: bool
+) -> m.Changes:
+    """Collect the whole answer. A stranger gets the same as for an unknown circle."""
+    team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
+    if team is None or _is_lost(db, team.log, peer):
+        return m.Changes()
+    changes = team.log.between(pull.ids, team.log.heads if is_own else team.log.heads_for(peer.author))
+    may_give = with_keys and env.keys.author in team.people
+    tags = set(team.epochs if is_own else team.readable_by(peer.author) if may_give else ())
+    return m.Changes(
+        (*device_blocks(db, changes), *(one.block for one in changes)),
+        tuple(
+            (team.epochs[tag], seal_box(secret_of(db, team, tag), peer.device, env.random_bytes(KEY_BYTES)))
+            for tag in sorted(tags.difference(pull.tags))
+        ),
+        member=peer.author in team.people,
+    )
+
+
+def take_pulled(
+    db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
+) -> tuple[bool, bool]:
+    """Store an answer. Return whether anything was new, and whether this was a comparison with a member.
+
+    A circle that is not `wanted` is kept only while all circles together are small.
+    """
+    me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
+    changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
+    # A peer with another root holds none of the ids that were named, and so begins with its first change.
+    root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
+    other = team_from(db, pulled.circle, root)
+    held = ChangeLog(pulled.circle, root) if other is None else other.log
+    log = held.extended(changes) if peer.author == me else held.received(changes, peer.author, peer.device)
+    if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
+        return False, False
+    new = log.changes[len(held.changes) :]
+    # An own device gives only what the user has chosen, whose founder may be unknown here.
+    if root != followed and peer.author != me and not _has_room_beside(db, log, followed):
+        return False, False
+    add_changes(db, {one: pulled.changes[one] for one in new}, root=root, now=now)
+    for change in new:
+        if isinstance(change.act, Lost) and log.all_seats(change.act.retraction.author):
+            ingest(db, change.act.retraction, now=now)
+    for cid, secret in pulled.secrets.items():
+        if cid in log and (peer.author == me or log.seats(peer.author)):
+            add_secret(db, log, cid, secret, now=now)
+    team = team_of(db, pulled.circle)
+    is_whole = pulled.member and root == followed and all(one.id in log for one in changes)
+    compared = team is not None and is_whole and _is_witness(db, env, team, peer)
+    if compared:
+        note_compared(db, pulled.circle, now)
+    return bool(new) or (team and team.epochs) != (before and before.epochs), compared
+
+
+def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
+    """A guest whom this machine admitted while it was behind knows no more than it does, at first."""
+    seats = [seat for seat, _ in team.log.seats(peer.author)]
+    if is_behind(db, env, team) and peer.author not in team.admins:
+        # An own change that came back after a restore has arrived later than it was made.
+        since, arrivals = max(compared_at(db, team.id), env.now() - ABSENCE_MS), arrivals_of(db, team.id)
+        seats = [
+            one
+            for one in seats
+            if one.by != env.keys.device or not since < one.time == arrivals[one.id] <= env.now()
+        ]
+    return bool(seats) and peer.author != env.keys.author
+
+
+def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) -> bool:
+    return (peer.author, peer.device) in log.lost or removed_at(db, peer.author, peer.device) is not None
+
+
+def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
+    """Bound the changes that the user does not follow. Only the people of a known circle can continue it."""
+    known, founder = known_circle(db, log.circle), log.changes[0].author
+    changes, roots = db.execute(
+        "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",
+        (log.circle, followed, log.root),
+    ).fetchone()
+    is_known = known is None or founder in known.people | known.former
+    return is_known and bool(changes + len(log.changes) <= MOST_CHANGES and roots < _MOST_ROOTS)
+
+
+def _has_room(db: sqlite3.Connection, more: int) -> bool:
+    changes, circles = db.execute("SELECT count(*), count(DISTINCT circle) FROM circle_change").fetchone()
+    return bool(changes + more <= MOST_CHANGES and circles < MOST_CIRCLES)

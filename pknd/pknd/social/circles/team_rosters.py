@@ -1,0 +1,136 @@
+"""Rosters that repeat a circle's changes for earlier programs (SPEC, Several admins)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import MOST_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
+from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch, Remove
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.circles.rosters import farewell_roster, next_number
+from pknd.social.trust.own_circles import sign_grants
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.peers import peers
+
+_ROSTER_AGENTS = ("pkn/0.1.", "pkn/0.2.")
+
+
+def knows_only_rosters(agent: str | None) -> bool:
+    return (agent or "").startswith(_ROSTER_AGENTS)
+
+
+def outdated(db: sqlite3.Connection, people: Collection[AuthorId]) -> set[AuthorId]:
+    """Find those with a device that knew only rosters when it was last connected."""
+    old = {(one.author, one.device) for one in peers(db) if knows_only_rosters(one.version)}
+    return {author for author, _ in old - removed_devices(db) if author is not None and author in people}
+
+
+def has_rosters(circle: AnyCircle) -> bool:
+    is_continued = isinstance(circle, Team) and bool(circle.log.root)
+    return not is_continued and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
+
+
+def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
+    """List the epochs that rosters have begun, and that no change names."""
+    circle = _before_changes(db, team)
+    if circle is None:
+        return []
+    begun = circle.epochs.keys() - team.epochs.keys() - {act.tag for _, act in team.log.acts(OldEpoch)}
+    found = sorted((circle.epochs[tag], tag) for tag in begun)
+    return [OldEpoch(tag, number) for number, tag in found if number >= circle.last.start]
+
+
+def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
+    """Say in changes what rosters say that the writer of a first change did not have."""
+    circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
+    if circle is None:
+        return []
+    # A removal shows as an unlisted epoch, or as a `former` after a second first change.
+    out = {act.person for one, act in log.acts(Former) if not (act.quit or log.is_void(one.id))}
+    out |= circle.former - circle.leavers.keys() if epochs else set()
+    return [
+        *(Remove(one) for one in sorted(out) if any(add.first is not None for _, add in log.seats(one))),
+        *epochs,
+        *(
+            Add(one, circle.names.get(one, ""), past=circle.has_past(one), first=circle.last.members[one])
+            for one in sorted(circle.members - team.people - team.former)
+        ),
+    ]
+
+
+def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
+    """Tell whether the user has to write rosters, and knows all that the last one was made from."""
+    if team.owner != me or not has_rosters(team) or (circle := _rostered(db, team)) is None:
+        return False
+    last = circle.last
+    if last.changes is None:
+        return True
+    if last.changes not in team.log:
+        return False
+    has_ended = last.tag in team.epochs and not team.log.may_write_under(team.epochs[last.tag])
+    gains_past = any(first > last.start and team.has_past(one) for one, first in last.members.items())
+    return (
+        has_ended
+        or gains_past
+        or circle.people != team.people
+        or not team.epochs.keys() <= circle.epochs.keys()
+    )
+
+
+def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
+    """Write a roster for each key without one, and last for the key to write under. The log has one head."""
+    before, [head] = _rostered(db, team), team.log.heads
+    if before is None or team.writing_tag is None:
+        return []
+    tags = [
+        *(tag for tag in team.epochs if tag not in before.epochs and tag != team.writing_tag),
+        team.writing_tag,
+    ]
+    numbers = {**{tag: number for number, tag in enumerate(tags, next_number(before))}, **before.epochs}
+    readable = {one: set(team.readable_by(one)) for one in team.members}
+    members = {
+        one: max(
+            [before.last.start, *(numbers[tag] + 1 for tag in numbers.keys() - may if not team.has_past(one))]
+        )
+        for one, may in readable.items()
+    }
+    time = max(env.now(), before.last.time + 1)
+    membership = before.last.membership.changed(before.members, members, time)
+    grants = farewell_roster(db, env, before, members, membership, head)
+    for epoch in filter(None, (epoch_of(db, tag) for tag in tags)):
+        roster = seal_roster(
+            team.name,
+            numbers[epoch.key.tag],
+            members,
+            owner=team.owner,
+            epoch=epoch.key,
+            nonce=env.random_bytes(NONCE_BYTES),
+            membership=membership,
+            start=before.last.start,
+            changes=head,
+        )
+        readers = [one for one, may in readable.items() if epoch.key.tag in may]
+        after = grants[-1].time + 1 if grants else time
+        grants += sign_grants(
+            db, env, epoch.key, readers, earlier=[], extra={ROSTER_FIELD: roster}, not_before=after
+        )
+    return grants
+
+
+def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
+    """Read the rosters that know of no changes, unless they are those of a deleted circle of this name."""
+    circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
+        team.id
+    )
+    start = min((act.number for _, act in team.log.acts(OldEpoch)), default=0)
+    return None if team.log.root or next_number(circle) <= start else circle
+
+
+def _rostered(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
+    return named_circles(one for one in rosters(db) if one.owner == team.owner).get(team.id)

@@ -1,0 +1,115 @@
+"""Changes that a machine writes by itself, unless it is behind (SPEC, Several admins)."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import Record
+from pkn_protocol.teams.changes import Act, Lost, Remove
+from pkn_protocol.teams.team import Team
+from pknd.social.circles.team_keys import circle_key, losses
+from pknd.social.circles.team_rosters import missed_in_rosters, rosters_due
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.storage.environment import Environment
+from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.teams import arrivals_of, team_of
+
+ABSENCE_MS = 7 * 24 * 3_600_000
+"""After so long without a member's word, other admins have likely changed something."""
+
+
+def compared_at(db: sqlite3.Connection, circle: str) -> int:
+    """Read when this machine last had all changes of another member, in ms since 1970."""
+    return int(get_setting(db, f"compared:{circle}") or 0)
+
+
+def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
+    put_setting(db, f"compared:{circle}", b"%d" % now)
+
+
+def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
+    """Tell whether a time is near, and after the last return to an earlier state. All are in ms."""
+    rollback = last_rollback(db)
+    return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
+
+
+def _is_after(time: int, event: int, now: int) -> bool:
+    """An event far in the future was noted by a wrong clock. Nothing waits until then."""
+    return time >= event or event > now + ABSENCE_MS
+
+
+def is_behind(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
+    """Tell whether this machine may lack changes that the others have long had."""
+    me = env.keys.author
+    is_alone = team.admins == {me} and len(devices_of(db, me)) == 1
+    return not is_recent(db, compared_at(db, team.id), env.now(), float("inf") if is_alone else ABSENCE_MS)
+
+
+def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
+    """Tell whether this machine may change a circle without an act of the user."""
+    is_out = (
+        env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
+    )
+    return not (is_out or env.store.pause.is_on or is_behind(db, env, team))
+
+
+def note_loss(
+    db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
+) -> None:
+    """Remember the last date and arrival at which the changes of an own removed device were the user's."""
+    put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
+
+
+def intruders(
+    db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
+) -> set[AuthorId]:
+    """Find the people whom a device brought in after its loss. `now` is the time of its removal."""
+    arrivals = arrivals_of(db, team.id)
+    # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
+    last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
+    late = [
+        one.id
+        for one in team.log.changes
+        if one.by == device and (one.time > (time or now) or (received or now) < arrivals[one.id] <= last)
+    ]
+    return team.brought_in_by(late)
+
+
+def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
+    team, me = team_of(db, circle), env.keys.author
+    if team is None or me not in {team.owner, *team.admins} or not may_act(db, env, team):
+        return False
+    # Plain members make a key only when they write: all of them would do it at once.
+    return circle_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
+
+
+def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
+    """Write what is due in a circle, and return the records."""
+    writer = TeamWriter(db, env, circle)
+    return (
+        writer.finish(*_due(db, env.keys.author, writer.team, env.now()))
+        if upkeep_due(db, env, circle)
+        else []
+    )
+
+
+def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
+    if me not in team.admins:
+        return []
+    # Another device of the founder may have written rosters before it heard of the changes.
+    acts = missed_in_rosters(db, team) if team.owner == me else []
+    final = {act.device for _, act in team.log.acts(Lost) if act.final}
+    for loss in losses(db, team):
+        person, device = loss.device
+        if person == me and loss.device not in final and (noted := get_setting(db, f"lost:{device.hex()}")):
+            time, received, removed = json.loads(noted)
+            # A final loss voids all that it does not know.
+            if _is_after(compared_at(db, team.id), removed, now):
+                acts.append(Lost(loss.retraction, final=True))
+                acts += map(Remove, sorted(intruders(db, team, device, time, received, removed) - {me}))
+    return acts

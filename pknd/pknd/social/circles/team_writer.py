@@ -1,0 +1,102 @@
+"""Own changes of a circle with several admins. All of them go through `TeamWriter`."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.bodies import KEY_BYTES
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import NamedCircle
+from pkn_protocol.teams.changes import Act, Add, Former, Key, Link, Merge, epoch_key, secret_hash
+from pkn_protocol.teams.log import MOST_CHANGES, ChangeLog, NotEntitled
+from pkn_protocol.teams.team import Team
+from pknd.base.errors import DomainError
+from pknd.social.circles.departures import write_departure
+from pknd.social.circles.team_keys import circle_key, unnoted_losses
+from pknd.social.circles.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.social.people import claimed_names, device_block
+from pknd.storage.store.social.teams import add_changes, add_secret, team_of
+
+
+class TeamWriter:
+    """Writer within one transaction. Its methods raise DomainError if the user may not make a change."""
+
+    def __init__(self, db: sqlite3.Connection, env: Environment, circle: str) -> None:
+        self._db = db
+        self._env = env
+        self._circle = circle
+        self._seen: frozenset[AuthorId] = self.team.people
+        """All who were members during this transaction."""
+
+    @property
+    def team(self) -> Team:
+        return team_of(self._db, self._circle) or Team(ChangeLog(self._circle), {})
+
+    def write(self, *acts: Act) -> None:
+        """Sign and store changes, after those for removed devices."""
+        db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
+        log, device = team.log, device_block(db, keys.device)
+        if device is None or removed_at(db, keys.author, keys.device) is not None:
+            raise DomainError(
+                ErrorCode.CONFLICT, "this machine was removed from your devices", "use another one"
+            )
+        self._seen |= team.people
+        try:
+            for act in (*unnoted_losses(db, team), *acts):
+                log = log.signed(act, author=keys.author, key=keys.device_key, time=now)
+        except NotEntitled:
+            if len(log.changes) >= MOST_CHANGES:
+                raise DomainError(
+                    ErrorCode.TOO_MANY,
+                    f"{team.name} has had {MOST_CHANGES} changes, the maximum",
+                    "make a new circle",
+                ) from None
+            raise DomainError(
+                ErrorCode.NOT_YOURS, f"you can no longer change {team.name}", "ask one of its admins"
+            ) from None
+        add_changes(db, dict.fromkeys(log.changes[len(team.log.changes) :], device), root=log.root, now=now)
+
+    def take_over(self, circle: NamedCircle, links: Iterable[Link]) -> None:
+        """Say in changes what the rosters of an own circle say."""
+        names, start = {**claimed_names(self._db), **circle.names}, circle.last.start
+        self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
+        self.write(
+            *unlisted_epochs(self._db, self.team),
+            *(
+                Former(one, names.get(one, ""), one in circle.leavers, circle.leavers.get(one, 0) <= start)
+                for one in sorted(circle.former)
+            ),
+            *(
+                Add(one, names.get(one, ""), past=first <= start, first=first)
+                for one, first in circle.last.members.items()
+            ),
+            *links,
+        )
+
+    def key(self) -> EpochKey:
+        """Return the key to write under, and make it if there is none."""
+        if (known := circle_key(self._db, self.team)) is not None:
+            return known
+        secret = self._env.random_bytes(KEY_BYTES)
+        self.write(Key(secret_hash(secret)))
+        log = self.team.log
+        add_secret(self._db, log, log.changes[-1].id, secret, now=self._env.now())
+        return epoch_key(secret, log.changes[-1].id)
+
+    def finish(self, *acts: Act) -> list[Record]:
+        """Write the last changes, a key if they need one, departures and rosters. Return the records."""
+        self.write(*acts)
+        db, env, key, records = self._db, self._env, self.key(), []
+        if rosters_due(db, env.keys.author, self.team):
+            if len(self.team.log.heads) > 1:
+                self.write(Merge())
+            records += repeat_in_rosters(db, env, self.team)
+        for person in sorted(self._seen - self.team.people):
+            records += write_departure(db, env, self._circle, key, person)
+        return records

@@ -1,0 +1,118 @@
+"""Report on how safe a circle's work is: contents without a copy, cuts of the quota, withheld records."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator
+
+from pkn_protocol.control.circle_work import CircleWork, Contribution
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, cid_text, did_key
+from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
+from pkn_protocol.teams.team import Team
+from pknd.social.circles.continuations import offers
+from pknd.social.circles.holders import kept_files
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
+from pknd.storage.store.records.floors import floors
+from pknd.storage.store.records.former_members import DELETING_KINDS, withheld_of
+from pknd.storage.store.records.lookup import get, get_row
+
+MOST_NAMED = 20
+_WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS)
+
+
+def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int) -> CircleWork:
+    """Describe the current versions of a circle that the user is in."""
+    single: list[Content] = []
+    lost: list[Content] = []
+    for file in kept_files(db, view, [circle], now=now):
+        one = file.content
+        unstated = ({one.author} & file.members) | ({view.me} if one.is_here else set())
+        machines = len(file.copies) + len(unstated.difference(member for member, _ in file.copies))
+        if one.is_head and machines < 2:
+            (single if machines else lost).append(one)
+    single += uncopied_texts(db, [circle], view.me)
+    withheld = _withheld(db, view, circle)
+
+    def named(contents: list[Content]) -> tuple[Contribution, ...]:
+        found = (get_row(db, one.row) for one in contents[:MOST_NAMED])
+        return tuple(_contribution(db, view, held.record) for held in found if held is not None)
+
+    return CircleWork(
+        single=named(single),
+        single_total=len(single),
+        lost=named(lost),
+        lost_total=len(lost),
+        withheld=tuple(_contribution(db, view, one) for one in withheld[:MOST_NAMED]),
+        withheld_total=len(withheld),
+        missing_texts=sum(one.is_head for one in missing_texts(db, [circle])),
+        cut=bool(_cut(db, view, circle)),
+    )
+
+
+def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Collection[str]) -> list[Alert]:
+    """Tell of circles that do not fit, and admins of withheld records. `without_room` lack texts."""
+    more = Notice(
+        "the rest comes when there is room",
+        NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
+    )
+    alerts = []
+    for audience, circle in view.circles.items():
+        name, cut = circle_label(view, circle), _cut(db, view, audience)
+        if cut or audience in without_room:
+            whose = view.name(cut[0])[0] if len(cut) == 1 else f"{len(cut)} people"
+            missing = f"older items of {whose}" if cut else "some texts"
+            alerts.append(
+                Alert("circle-full", f"{name} does not fit into max_disk, so {missing} are missing", more)
+            )
+        if view.me in circle.admins and _withheld(db, view, audience):
+            text = f"{name} has late changes by former members, which count only if you accept them"
+            alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
+        if isinstance(circle, Team) and view.me in circle.admins:
+            alerts += _seat_alerts(view, circle, name)
+    for offer in offers(db, view.me, view.blocked):
+        # A stranger must not raise an alert by inventing a circle.
+        if offer.id in view.circles or offer.owner in view.trusted:
+            name, claimed = view.name(offer.owner)
+            who = f"“{name}” (as they call themselves)" if claimed else name
+            text = f"{who} continues {offer.name} as its admin, and asks you to come along"
+            alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
+    return alerts
+
+
+def _seat_alerts(view: PeopleView, team: Team, name: str) -> Iterator[Alert]:
+    for code, people, text in (
+        ("circle-blocked", view.blocked & team.people, f"blocked people read {name} until you remove them"),
+        (
+            "circle-voided",
+            team.voided,
+            f"{name} lost people whom a removed admin or machine added; add or remove them",
+        ),
+    ):
+        if people:
+            yield Alert(
+                code, f"{text}: {', '.join(sorted(view.name(one)[0] for one in people)[:MOST_NAMED])}"
+            )
+
+
+def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
+    return sorted(floors(db).keys() & view.writers & (view.members(circle) | view.former_members(circle)))
+
+
+def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
+    """List those that delete first, so that no flood hides them from an admin."""
+    records = (held.record for one in sorted(view.former_members(circle)) for held in withheld_of(db, one))
+    found = [one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS]
+    return sorted(found, key=lambda one: one.kind not in DELETING_KINDS)
+
+
+def _contribution(db: sqlite3.Connection, view: PeopleView, record: Record) -> Contribution:
+    about = None if isinstance(record.body, Item | Comment) else get(db, record.item_id)
+    body = (record if about is None else about.record).body
+    title = body.title if isinstance(body, Item) else body.text if isinstance(body, Comment) else ""
+    return Contribution(
+        cid_text(record.item_id), record.kind, title, did_key(record.author), *view.name(record.author)
+    )

@@ -1,0 +1,293 @@
+"""Other readers for an own item: what they get, what the old readers keep, and where links lead."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_protocol.records.ids import did_key, parse_cid, short_id
+from pknd.daemon import Daemon
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.publishing.publisher import Draft
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import open_home
+from pknd.storage.store.records.lookup import get
+from tests.support.authoring import friends, reaches, refused, seen
+from tests.support.inside import Inside, until, until_so
+from tests.support.machines import another_machine, join, meet
+from tests.support.moves import PICTURE, imported, lists, move, write
+from tests.support.page import Browser, anna, browser
+from tests.support.people import Person
+from tests.support.sharing import key
+
+__all__ = ["anna", "browser"]
+
+Pair = tuple[Daemon, Daemon]
+
+
+@pytest.fixture
+async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
+    async with friends(tmp_path) as both:
+        yield both
+
+
+def records_of(daemon: Daemon) -> bytes:
+    rows = daemon.storage.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
+    return b"".join(block for (block,) in rows)
+
+
+async def catches_up(reader: Daemon, writer: Daemon) -> None:
+    """Wait for the current versions of all shared items. A link may come in a later version than its item."""
+
+    async def shared(daemon: Daemon) -> set[str]:
+        listed = await daemon.library.items.listed(ListFilter())
+        return {one.id for one in listed.items if one.audience != "private"}
+
+    await until_so("the current versions", partial(shared, reader), await shared(writer))
+
+
+async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> None:
+    ann, ben = pair
+    draft = await write(ann, "# Plan\n\nqqfirst", "private")
+    await ann.library.items.edit(draft.id, EditRequest(text="# Plan\n\nSecond %%qqhidden%%"))
+    await ann.library.remarks.comment(draft.id, CommentRequest("qqdoubt"))
+    await refused(ann.library.readers.change(draft.id, ReadersRequest("trusted")), "widens")
+    plan = await ann.library.readers.change(draft.id, ReadersRequest("trusted", dry_run=True))
+    assert "1 old version and 1 comment will stay behind, for you alone as before" in plan.plan
+    shared = await move(ann, draft.id, "trusted")
+    await reaches(ben, shared)
+    await lists(ann, "Plan:trusted")
+    theirs, own = await seen(ben, draft.id), await seen(ann, draft.id[7:17])
+    assert theirs.item == own.item == shared.item and "qq" not in (theirs.text or "")
+    assert (theirs.versions, theirs.comments, theirs.earlier) == (1, (), ()) and own.hidden_comments
+    assert [one.text for one in (await seen(ann, own.earlier[0])).comments] == ["qqdoubt"]
+    await refused(move(ben, shared.id, "public"), "not-yours")
+
+    index = await write(ben, f"# Index\n\n[it](pkn:{shared.id})", "private")
+    public = await move(ann, draft.id, "public")
+    await lists(ben, "Index:private", "Plan:public")
+    assert list((await seen(ben, index.id)).targets.values()) == [public.item]
+    assert [one.title for one in (await seen(ben, public.id)).backlinks] == ["Index"]
+
+    await ann.library.remarks.comment(public.id, CommentRequest("Too early"))
+    await refused(ann.library.readers.change(draft.id, ReadersRequest("private")), "unconfirmed")
+    back = await move(ann, draft.id, "private")
+    await lists(ben, "Index:private")
+    assert {(await seen(ann, one.id)).item for one in (draft, shared, public)} == {back.item}
+    kept = [(await seen(ann, one.id)).text or "" for one in (await seen(ann, back.id)).backlinks]
+    assert any("Too early" in text for text in kept)
+    await refused(seen(ann, f"{shared.id}@1"), "retracted")
+    assert (await ann.library.editing.drop_old(back.id)).versions == 2
+    assert (await seen(ann, draft.id)).item == back.item
+    await ann.library.items.retract(back.id)
+    assert b"qqdoubt" not in records_of(ann)
+
+
+async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: Path) -> None:
+    ann, ben = pair
+    folder, text = tmp_path / "notes", "# One\n\n![](own.svg) ![](both.svg) [two](two.md)\n"
+    await imported(
+        ann,
+        folder,
+        "private",
+        one_md=text,
+        two_md="# Two\n\n![](both.svg)",
+        own_svg=PICTURE,
+        both_svg=PICTURE + " ",
+    )
+    one = await move(ann, "One", "trusted")
+    await lists(ben, "One:trusted", "own.svg:trusted", "both.svg:trusted")
+    again = await imported(ann, folder, None)
+    assert (again.imported, again.linked, again.left) == (0, 0, ())
+    await imported(ann, folder, None, one_md=text + "\nMore.")
+    await reaches(ben, replace(one, id=(await seen(ann, one.id)).id))
+    assert set((await seen(ben, one.id)).targets) == {"own.svg", "both.svg"}
+    await move(ann, "Two", "trusted")
+    await lists(ben, "One:trusted", "Two:trusted", "own.svg:trusted", "both.svg:trusted")
+    await catches_up(ben, ann)
+    assert "two.md" in (await seen(ben, one.id)).targets
+    await move(ann, "One", "private")
+    await lists(ben, "Two:trusted", "both.svg:trusted")
+    assert (await imported(ann, folder, None, one_md=text + "\nLast.")).by_audience == {"private": 1}
+    assert "Last." in ((await seen(ann, one.id)).text or "")
+
+
+async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
+    pair: Pair, tmp_path: Path
+) -> None:
+    ann, ben = pair
+    await imported(ann, tmp_path / "book", "trusted", a_md="# A\n\n[b](b.md)", b_md="# B\n\n[a](a.md)")
+    await lists(ben, "A:trusted", "B:trusted")
+    await catches_up(ben, ann)
+    old = await seen(ben, "A")
+    assert [one.moves for one in (await imported(ann, tmp_path / "book", "public")).left] == [True, True]
+    await lists(ben, "A:public", "B:public")
+    await catches_up(ben, ann)
+    assert (await seen(ben, old.id)).targets == {"b.md": (await seen(ben, "B")).item}
+    [plan] = [
+        one async for one in ann.library.items.retract_all(RetractRequest(last_import=True, dry_run=True))
+    ]
+    assert isinstance(plan, RetractSummary)
+    named = RetractRequest(tuple(one.id for one in plan.items))
+    assert [one async for one in ann.library.items.retract_all(named)]
+    await lists(ben, "A:trusted", "B:trusted")
+    await catches_up(ben, ann)
+    assert (await seen(ben, old.id)).targets == old.targets
+
+
+async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
+    ann, ben = pair
+    gone, unseen = await write(ann, "# Gone", "trusted"), await write(ben, "# Unseen", "private")
+    await ann.library.items.retract(gone.id)
+    index = await write(ann, f"# Index\n\n[a](pkn:{gone.id}) ![b](pkn:{unseen.id})", "private")
+    claim = Draft(
+        capture_markdown("# Claim", fallback_title=""),
+        "trusted",
+        was=(parse_cid(gone.id), parse_cid(unseen.id)),
+    )
+    await ben.library.publisher.publish([claim])
+    await lists(ann, "Index:private", "Claim:trusted")
+    assert not (await seen(ann, index.id)).targets
+    await refused(seen(ann, gone.id), "retracted")
+
+
+async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path) -> None:
+    ann, ben = pair
+    async with Inside("Cleo", tmp_path).running() as cleo:
+        await ann.social.people.trust(key(cleo), petname="Cleo")
+        await cleo.social.people.trust(key(ann), petname="Ann")
+        await cleo.network.channel.dial("127.0.0.1", ann.network.channel.port)
+        await ann.social.circles.new("qqred", CircleRequest(("Ben",)))
+        await ann.social.circles.new("qqblue", CircleRequest(("Cleo",)))
+        other = await write(ann, "# Budget", "qqred")
+        note = await write(ann, "# Tip\n\n[[Budget]] @Ben", "qqred", folder="qqclients")
+        page = await write(ann, "# Rules\n\nOne.", "qqred", kind=Kind.PAGE)
+        await reaches(ben, page)
+        await until("the circle", lambda: bool(ben.social.people.view.circles))
+        await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text="# Rules\n\nTwo.")))
+        await move(ann, note.id, "qqblue", kind=Kind.PAGE)
+        await move(ann, page.id, "qqblue")
+        await lists(cleo, "Tip:qqblue", "Rules:qqblue")
+        await lists(ben, "Budget:qqred", "Rules:qqred")
+        assert "Two." in ((await seen(cleo, "Rules")).text or "")
+        for secret in (b"qqred", b"qqclients", short_id(parse_cid(other.id)), ben.social.people.view.me):
+            assert secret not in records_of(cleo)
+        assert b"qqblue" not in records_of(ben)
+        await reaches(ann, await cleo.library.items.edit(note.id, EditRequest(text="# Tip\n\nBetter.")))
+
+
+async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_path: Path) -> None:
+    ann, laptop = anna.daemon, another_machine(anna)
+    await imported(ann, tmp_path / "notes", "private", a_md="# A")
+    await join(laptop, anna)
+    async with laptop.running() as other:
+        await meet(laptop, anna)
+        for had, now in (("private", "public"), ("public", "private")):
+            await reaches(other, await move(ann, "A", had))
+            await move(other, "A", now)
+            await lists(ann, f"A:{now}", *(["History of A:private"] if now == "private" else []))
+            done = await imported(ann, tmp_path / "notes", None, a_md=f"# A\n\nFor {now}.")
+            assert (done.by_audience, (await seen(ann, "A")).versions) == ({now: 1}, 2)
+
+
+@pytest.mark.parametrize("audience", ["trusted", "public"])
+async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retracted(
+    tmp_path: Path, audience: str
+) -> None:
+    anna, backup = Inside("Ann", tmp_path), tmp_path / "backup"
+    home, now = open_home(anna.folder), anna.now()
+    async with Inside("Ben", tmp_path).running() as ben:
+        async with anna.running() as ann:
+            for one, other in ((ann, ben), (ben, ann)):
+                await one.social.people.trust(key(other), petname=None)
+            await ann.network.channel.dial("127.0.0.1", ben.network.channel.port)
+            await imported(ann, tmp_path / "notes", audience, one_md="# One\n\n![](a.svg) qq", a_svg=PICTURE)
+            old, gone = await seen(ann, "One"), await write(ann, "# Gone\n\nA mistake", audience)
+            await ann.library.remarks.comment(old.id, CommentRequest("Too early"))
+            again = await write(ann, "# Again\n\nShared twice", audience)
+            await lists(ben, *(f"{title}:{audience}" for title in ("One", "a.svg", "Gone", "Again")))
+            await asyncio.to_thread(
+                make_backup,
+                home,
+                backup,
+                with_files=True,
+                now=now,
+                random_bytes=os.urandom,
+                progress=lambda *_: None,
+            )
+            # The retractions are sealed with a key that the backup lacks.
+            cleo = did_key(Person("Cleo").author)
+            await ann.social.people.trust(cleo, petname="Cleo")
+            await ann.social.people.untrust(cleo)
+            await move(ann, old.id, "private")
+            await ann.library.items.retract(gone.id)
+            await move(ann, again.id, "private")
+            await reaches(ben, await move(ann, again.id, "public"))
+            await lists(ben, "Again:public")
+        restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)
+        async with anna.running() as ann:
+            await ann.network.channel.dial("127.0.0.1", ben.network.channel.port)
+            await lists(ann, "One:private", "a.svg:private", "History of One:private", "Again:public")
+            assert (await seen(ann, again.id)).audience == "public"
+            kept = await seen(ann, old.id)
+            [picture] = kept.targets.values()
+            assert "qq" in (kept.text or "") and (await seen(ann, picture)).title == "a.svg"
+            assert "Too early" in ((await seen(ann, "History of One")).text or "")
+            await lists(ben, "Again:public")
+            assert [one.outcome for one in (await ann.library.items.retract(kept.id)).attachments] == [
+                "retracted"
+            ]
+
+
+async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:
+    anna.offset = 365 * 86_400_000
+    note = await write(anna.daemon, "# Plan\n\nSoon.", "private")
+    anna.offset = 0
+    address = f"/items/{note.id}/readers"
+    [plan] = re.findall(r'name="plan" value="(\w+)"', (await browser.send(address, to="trusted"))[1])
+    assert "will be for everybody" in (await browser.send(address, to="public", plan=plan))[1]
+    await lists(anna.daemon, "Plan:private")
+    await browser.send(address, to="trusted", plan=plan)
+    await lists(anna.daemon, "Plan:trusted")
+    assert "nothing was sent" in (await browser.send(f"/items/{note.id}/comments", text="To myself"))[1]
+
+
+async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) -> None:
+    ann = anna.daemon
+    old = await write(ann, "# Plan", "private")
+    new = await move(ann, old.id, "trusted")
+    await ann.library.items.edit(new.id, EditRequest(text="# Plan\n\nMore."))
+    assert (await ann.library.editing.drop_old(old.id)).versions == 1
+    assert (await seen(ann, old.id)).versions == 2
+    # The first request of an earlier `pkn retract`, which goes on only after "conflict".
+    await refused(ann.library.items.comment(old.id), "moved")
+    await refused(ann.library.items.comment(new.id), "conflict")
+
+
+async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_path: Path) -> None:
+    ann = anna.daemon
+    (file := tmp_path / "team.kdbx").write_bytes(bytes.fromhex("03d9a29a67fb4bb5") + bytes(100))
+    keys = await ann.library.items.publish(PublishRequest(path=str(file), audience="private"))
+    await refused(move(ann, keys.id, "public"), "confidential")
+    diary = await write(ann, "# Diary", "private")
+    await write(ann, "# Plan\n\n[[Diary]]", "public")
+    for audience in ("trusted", "public"):
+        new = await move(ann, "Plan", audience)
+        held = await anna.env.store.read(partial(get, cid=parse_cid(new.id)))
+        assert held is not None and bytes(short_id(parse_cid(diary.id))) not in held.record.block
+        assert (await seen(ann, new.id)).targets == {"[[Diary]]": diary.item}
