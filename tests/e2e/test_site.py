@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.transfer.exporting.exports import Exports
 from pknd.transfer.exporting.layout import Exported
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path
-from pknd.transfer.exporting.site.pages import PER_PAGE
+from pknd.transfer.exporting.site.web_pages import ENTRIES_PER_LIST
 from tests.support.chromium import chromium as chromium
 from tests.support.feeds import BASE, read
 from tests.support.harness import Node, running, trust_each_other, wait_for
@@ -28,7 +28,7 @@ NOTES = {
     "therapy/wind.md": "# Föhn\n\n" + "It is warm. " * 60 + "Dunes and barchans, 砂丘が動く.\n",
     "plan.md": "---\naudience: private\ntags: [ocelot]\n---\n# Quokka\n\nOf [[Dunes]].\n",
     "friends.md": "---\naudience: trusted\n---\n# Wombat\n\nOf [[Dunes]].\n",
-    **{f"day{n}.md": f"---\ndate: 2020-01-01\n---\n# Index\n\nDay {n}.\n" for n in range(PER_PAGE)},
+    **{f"day{n}.md": f"---\ndate: 2020-01-01\n---\n# Index\n\nDay {n}.\n" for n in range(ENTRIES_PER_LIST)},
 }
 
 
@@ -51,14 +51,14 @@ def everything(site: Path) -> bytes:
 
 
 def test_links_reach_all_public_items_and_nothing_else(ann: Node, tmp_path: Path) -> None:
-    assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["items"] == PER_PAGE + 3
+    assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["items"] == ENTRIES_PER_LIST + 3
     reached = [tmp_path / "index.html"]
     for page in reached:
         content = page.read_bytes()
         for _, _, link, _ in html.fromstring(content).iterlinks() if page.suffix == ".html" else ():
             if (target := (page.parent / unquote(link)).resolve()) not in reached:
                 reached.append(target)
-    assert sum(path.parent.name == "items" for path in reached) == PER_PAGE + 2
+    assert sum(path.parent.name == "items" for path in reached) == ENTRIES_PER_LIST + 2
     (picture,) = (tmp_path / "files").glob("*.jpg")
     assert picture in reached
     assert "../items/dunes.html" in (tmp_path / "items/föhn.html").read_text()

@@ -47,7 +47,7 @@ class FacesWing:
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(library.meaning.alerts)
-        report.add_check(library.repeated_moves.alerts)
+        report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.review.alerts)
         report.add_check(self.browser.phones.alerts)
         report.add_check(social.settings.alerts)

@@ -52,7 +52,7 @@ from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.typed_folders import given_folder
-from pknd.library.publishing.web_pages import PageFetcher, WebPage
+from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.summaries import Holders, summary_of
@@ -102,7 +102,7 @@ class Items:
         remarks: Remarks,
         fetcher: Fetcher,
         media: Media,
-        pages: PageFetcher,
+        web_pages: WebPageFetcher,
         *,
         holders: Callable[[], Holders],
         related: RelatedTo,
@@ -120,7 +120,7 @@ class Items:
         self.attaching = Attaching(env, publisher, self.contents)
         self._related = related
         self._media = media
-        self._pages = pages
+        self._web_pages = web_pages
         self._bookmarks = BookmarkList(env.store.files)
         self._retracting = Retracting(env, people, publisher)
         self._clock_warning = clock_warning
@@ -132,10 +132,12 @@ class Items:
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         request = await self.mentions.publishable(request)
-        page = WebPage()
+        web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
-            page = await self._pages.fetch(request.url)
-        ready = await asyncio.to_thread(prepare, self._env.store, publisher, request, page, default=default)
+            web_page = await self._web_pages.fetch(request.url)
+        ready = await asyncio.to_thread(
+            prepare, self._env.store, publisher, request, web_page, default=default
+        )
         if isinstance(ready, Unchanged):
             if ready.moved is not None:
                 old, new = ready.moved
@@ -245,13 +247,14 @@ class Items:
                 limit=wanted.limit + 1,
                 before=_cursor(wanted.cursor),
             )
-            page = found[: wanted.limit]
+            batch = found[: wanted.limit]
             more = len(found) > wanted.limit
             return ItemList(
                 tuple(
-                    summary_of(db, held, view, holders) for held in once_each(db, self._env.store.files, page)
+                    summary_of(db, held, view, holders)
+                    for held in once_each(db, self._env.store.files, batch)
                 ),
-                f"{page[-1].record.time}.{page[-1].rowid}" if more else None,
+                f"{batch[-1].record.time}.{batch[-1].rowid}" if more else None,
             )
 
         return await self._env.store.read(work)

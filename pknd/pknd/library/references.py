@@ -14,11 +14,11 @@ from pkn_protocol.records.model import ABOUT_KINDS
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
+from pknd.storage.store.records.audience_changes import new_item_of, new_item_within, notice_of
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
-from pknd.storage.store.records.moves import moved_to, moved_within, notice_of
 from pknd.storage.store.records.remarks import current_remark
 
 _BEGINNING = "bafyrei"
@@ -136,14 +136,14 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
     number = None if version is None else _number_of(version, typed, reference)
     low, high = _range(reference)
     found = with_prefix(db, low, high, most=_MOST_CANDIDATES + 1)
-    if number is None and follow and (moved := _moved(db, found, low, high)) is not None:
-        return moved
+    if number is None and follow and (replacement := _new_item(db, found, low, high)) is not None:
+        return replacement
     retracted = db.execute(
         "SELECT item FROM retracted WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall()
     if not found and (later := _without_first(db, low, high)) is not None:
         return later if number is None else _numbered(db, later, number)
-    if not found and retracted and (new := moved_within(db, low, high)) is not None:
+    if not found and retracted and (new := new_item_within(db, low, high)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         raise DomainError(
             ErrorCode.RETRACTED, f"{typed!r} was retracted, and a new item took its place", step
@@ -242,8 +242,14 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
     )
 
 
-def _moved(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
-    new = moved_within(db, low, high) if not found else moved_to(db, found[0]) if len(found) == 1 else None
+def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes) -> Held | None:
+    new = (
+        new_item_within(db, low, high)
+        if not found
+        else new_item_of(db, found[0])
+        if len(found) == 1
+        else None
+    )
     return None if new is None else current_version(db, new)
 
 

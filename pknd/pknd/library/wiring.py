@@ -9,7 +9,7 @@ from importlib.metadata import version
 from pknd.base.tasks import Loop
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
-from pknd.library.audience_changes.repeats import RepeatedMoves
+from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
 from pknd.library.editing.service import Editing
@@ -17,7 +17,7 @@ from pknd.library.items import Items
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.publishing.web_pages import PageFetcher
+from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.summaries import online_holders
 from pknd.library.remarks.relay import RemarkRelay
@@ -54,7 +54,7 @@ class LibraryWing:
             proxy=lambda: config.config.proxy,
             intranet=lambda: config.config.intranet or (),
         )
-        self.page_fetcher = PageFetcher(self.http, self.media.reader)
+        self.web_page_fetcher = WebPageFetcher(self.http, self.media.reader)
         self.publisher = publisher = Publisher(
             env,
             config,
@@ -88,7 +88,7 @@ class LibraryWing:
             remarks,
             fetcher,
             self.media,
-            self.page_fetcher,
+            self.web_page_fetcher,
             holders=holders,
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
@@ -97,7 +97,7 @@ class LibraryWing:
         self.readers = ItemReaders(env, publisher, items)
         network.records_came.add(lambda taken: self.editing.accepting.arrived(taken.cited))
         social.changed.add(self.editing.accepting.look_for_work)
-        self.repeated_moves = repeated = RepeatedMoves(
+        self.repeated_audience_changes = repeated = RepeatedAudienceChanges(
             env, self.readers, lambda: any(map(sync.is_catching_up, channel.links.values()))
         )
         network.records_came.add(lambda taken: repeated.arrived(taken.cited))
@@ -121,7 +121,7 @@ class LibraryWing:
         }
 
     async def close(self) -> None:
-        for part in (self.index_media, self.media, self.page_fetcher):
+        for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 
     async def _arrived(self, taken: Taken, link: PeerLink) -> None:

@@ -27,8 +27,8 @@ from pknd.storage.store.records.retention import (
     BEYOND_HORIZON,
     Usage,
     drop_payloads,
-    give_pages_back,
     halve_records,
+    release_database_pages,
     strangers,
     usage,
 )
@@ -82,7 +82,7 @@ class Retention:
         gone = await self._forget_strangers(marks)
         freed = await self._make_room(0)
         # Blocking frees pages too.
-        await self._env.store.write(give_pages_back)
+        await self._env.store.write(release_database_pages)
         if expired or gone or freed:
             log.event("store.made_room", expired=expired, strangers=gone, bytes=freed)
 

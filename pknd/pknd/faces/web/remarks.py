@@ -37,7 +37,7 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
         face, ref = request.app[FACE], request.match_info["item"]
         fields = await face.form(request)
         # The form has promised the readers of the item that it names.
-        await face.services.readers.check_unmoved(ref)
+        await face.services.readers.check_not_replaced(ref)
         part = await act(face, ref, fields)
         return go_to(f"/items/{ref}#{part}")
 
@@ -51,7 +51,7 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
     else:
-        await face.services.readers.check_unmoved(ref)
+        await face.services.readers.check_not_replaced(ref)
         request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
         written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings

@@ -63,7 +63,7 @@ class Answer:
     `place` is the farthest network that was used: addresses in the answer lead no nearer than that.
     `is_private`: a server outside the internet took part.
     `data` is None where nothing is new since `Validators`.
-    `charset` is what the server says; `decode_page` copes with a wrong one.
+    `charset` is what the server says; `decode_html` copes with a wrong one.
     """
 
     address: str

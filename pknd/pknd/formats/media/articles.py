@@ -11,11 +11,11 @@ from pknd.formats.media.facts import Facts, packed
 def read_article(data: bytes) -> bytes:
     """Read the title of a page in UTF-8, and its text without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
-    page = lxml.html.document_fromstring(data, parser=parser)
+    document = lxml.html.document_fromstring(data, parser=parser)
     # The title for previews mostly lacks the name of the site.
     places = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
-    title = next(filter(None, (str(page.xpath(f"normalize-space({place})")) for place in places)), "")
-    return packed(Facts(title=title, text=trafilatura.extract(page, include_comments=False) or ""))
+    title = next(filter(None, (str(document.xpath(f"normalize-space({place})")) for place in places)), "")
+    return packed(Facts(title=title, text=trafilatura.extract(document, include_comments=False) or ""))
 
 
 # The process opens no file once it has begun. A short page makes the library load all its fallbacks.

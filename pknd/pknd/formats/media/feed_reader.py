@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
 from pknd.formats.media.reader import MediaReader
@@ -20,7 +20,7 @@ class FeedReader:
         """Read a feed or a page that names feeds; None where neither can be read. `charset` is what the
         server says."""
         request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
-        answer = self._ask(request, decode_page(data, charset).encode("utf-8", "replace"))
+        answer = self._ask(request, decode_html(data, charset).encode("utf-8", "replace"))
         try:
             return unpacked_feed(answer) if answer else None
         except ValueError:
@@ -28,7 +28,7 @@ class FeedReader:
 
     def feeds_in(self, data: bytes) -> list[ListedFeed] | None:
         """Read an OPML file; None where it is none."""
-        answer = self._ask({"do": "list"}, decode_page(data, None).encode("utf-8", "replace"))
+        answer = self._ask({"do": "list"}, decode_html(data, None).encode("utf-8", "replace"))
         try:
             return unpacked_list(answer) if answer else None
         except ValueError:

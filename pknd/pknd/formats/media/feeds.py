@@ -62,7 +62,7 @@ def read_feed(data: bytes, address: str, media_type: str) -> bytes:
 
 def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if "html" in media_type and _FEED_BEGINS.search(data[:_HEAD_BYTES]) is None:
-        return FeedFacts(False, feeds=tuple(_feeds_of_page(data, address)))
+        return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     if len(entries_xml := data.split(b"</item>")) > 2 * _ENDS_READ:
         # Thousands of entries would take too long, and the newest are at one end.
         data = b"</item>".join(entries_xml[:_ENDS_READ] + entries_xml[-_ENDS_READ:])
@@ -73,7 +73,7 @@ def _xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
         io.BytesIO(data), response_headers=headers, sanitize_html=False, resolve_relative_uris=False
     )
     if not read.get("version"):
-        return FeedFacts(False, feeds=tuple(_feeds_of_page(data, address)))
+        return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     base = absolute(read.feed.get("link"), address)
     entries = _newest([(_stamp(one), one) for one in read.entries])
     left = _ALL_TEXT_CHARS
@@ -189,16 +189,16 @@ def _json_entry(one: Mapping[str, Any], time: int | None, base: str) -> FeedEntr
     )
 
 
-def _feeds_of_page(data: bytes, address: str) -> Iterator[str]:
+def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
     """List the feeds that a page names, comments last: those are seldom meant."""
     try:
-        page = lxml.html.fromstring(data)
+        document = lxml.html.fromstring(data)
     except (ValueError, lxml.etree.ParserError):
         return
-    base = urljoin(address, next(iter(page.xpath("//base/@href")), ""))
+    base = urljoin(address, next(iter(document.xpath("//base/@href")), ""))
     links = [
         link
-        for link in page.xpath("//link[@href]")
+        for link in document.xpath("//link[@href]")
         if "alternate" in (link.get("rel") or "").lower().split()
         and (link.get("type") or "").partition(";")[0].strip().lower() in _FEED_TYPES
     ]

@@ -36,7 +36,7 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lasting import lineage
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.sources.source_files import sources_of
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.storage.store.store import Store
 
 _MARK = " (moved)"
@@ -71,7 +71,7 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
         raise _missing(item) from error
 
 
-def moved_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
+def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
     """Draft the item that takes the place of another one; blocking. Its content gets a key of its own.
 
     Raises:
@@ -87,7 +87,7 @@ def moved_draft(store: Store, held: Held, audience: str, people: PeopleView) -> 
             captured,
             audience,
             expires=held.record.expires,
-            page=page_text(db, held.record) or "",
+            web_page_text=web_page_text(db, held.record) or "",
             handle=handle_of(db, old),
             was=lineage(db, old),
         )

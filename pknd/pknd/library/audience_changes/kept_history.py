@@ -18,8 +18,8 @@ from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import is_notice, later_items
 from pknd.storage.store.records.lookup import Held, versions
-from pknd.storage.store.records.moves import is_notice, later_items
 from pknd.storage.store.records.remarks import remarks_on
 
 

@@ -8,7 +8,7 @@ from functools import partial
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.library.audience_changes.drafts import moved_draft, stored, with_ids
+from pknd.library.audience_changes.drafts import new_item_draft, stored, with_ids
 from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
@@ -28,7 +28,7 @@ async def narrow(store: Store, publisher: Publisher, attachment: Attachment, aud
         DomainError: a content is not on this machine, or there is no room.
     """
     old, people = attachment.held.record.item_id, publisher.people
-    draft = await asyncio.to_thread(moved_draft, store, attachment.held, audience, people)
+    draft = await asyncio.to_thread(new_item_draft, store, attachment.held, audience, people)
     [made] = await publisher.publish([replace(draft, links=attachment.item.links, is_attached=True)])
     for note in attachment.notes:
         await publisher.publish(await asyncio.to_thread(_relinked, store, note, old, made.record.id, people))

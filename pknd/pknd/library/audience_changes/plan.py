@@ -31,10 +31,10 @@ from pknd.social.trust.audiences import audience_of, find_audience, readers_in_w
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get, notices_before
-from pknd.storage.store.records.moves import later_items, present_id
 from pknd.storage.store.records.owners import owner_of
 
 _EMBEDDED = ("image/", "audio/", "video/")
@@ -50,7 +50,7 @@ class Ending(Enum):
 
 
 @value_class
-class Moving:
+class ReplacedItem:
     """An item that gets a new one. `done` is that, if another note or an interrupted move has made it."""
 
     heads: list[Held]
@@ -71,15 +71,15 @@ class Moving:
 
 
 @value_class
-class MovePlan:
+class AudienceChangePlan:
     """`targets` are those of the new text. `unreadable` are linked items that its readers lack, and
     `retracted` all that readers lose, also from earlier moves."""
 
-    item: Moving
+    item: ReplacedItem
     audience: str
     kind: ItemKind
     path: str | None
-    attachments: list[Moving]
+    attachments: list[ReplacedItem]
     targets: dict[str, bytes]
     unreadable: list[Held]
     retracted: list[Cid]
@@ -100,14 +100,14 @@ def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
     return held
 
 
-def plan_move(
+def plan_audience_change(
     db: sqlite3.Connection,
     files: BlockFiles,
     held: Held,
     text: str,
     asked: ReadersRequest,
     people: PeopleView,
-) -> MovePlan:
+) -> AudienceChangePlan:
     """Plan the move of a current version. `text` is without hidden comments. Raises DomainError."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
@@ -118,7 +118,7 @@ def plan_move(
         raise DomainError(ErrorCode.CONFLICT, "it has several current versions", step)
     if is_wider:
         _check_origin(db, held, now, people)
-    item = _moving(db, held, now, people, stays=asked.keep)
+    item = _replaced_item(db, held, now, people, stays=asked.keep)
     if item.ending is not Ending.STAYS:
         _check_file(db, old, now, people)
     linked = {
@@ -145,17 +145,21 @@ def plan_move(
     path = None if is_wider and name_in(had) is not None else lasting_fields(db, old).path
     retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
     path = given_folder(asked.folder) or path
-    return MovePlan(item, now, kind, path, attachments, targets, list(unreadable.values()), retracted)
+    return AudienceChangePlan(
+        item, now, kind, path, attachments, targets, list(unreadable.values()), retracted
+    )
 
 
 def _by_name(href: str) -> bytes:
     return wanted_target(name_key(name)) if (name := name_in_link(href)) and not names_file(href) else NOWHERE
 
 
-def _moving(db: sqlite3.Connection, held: Held, now: str, people: PeopleView, *, stays: bool) -> Moving:
+def _replaced_item(
+    db: sqlite3.Connection, held: Held, now: str, people: PeopleView, *, stays: bool
+) -> ReplacedItem:
     later = (current_version(db, cid) for cid in later_items(db, held.record.item_id))
     done = next((one for one in later if one and _is_copy(one, held, now)), None)
-    return Moving(
+    return ReplacedItem(
         heads_beside(db, held) or [held], Ending.STAYS if stays else _ending(db, held, now, people), done
     )
 
@@ -174,14 +178,14 @@ def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) ->
     return Ending.STAYS if is_joint_page(db, people, held.record.item_id) else Ending.RETRACTED
 
 
-def _retracted(db: sqlite3.Connection, one: Moving, now: str, people: PeopleView) -> list[Cid]:
+def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: PeopleView) -> list[Cid]:
     found = [] if one.ending is Ending.STAYS else [one.held, *notices_before(db, one.id)]
     return [held.record.item_id for held in found if _ending(db, held, now, people) is Ending.RETRACTED]
 
 
 def _attachments(
-    db: sqlite3.Connection, note: Moving, linked: set[Cid], now: str, people: PeopleView
-) -> list[Moving]:
+    db: sqlite3.Connection, note: ReplacedItem, linked: set[Cid], now: str, people: PeopleView
+) -> list[ReplacedItem]:
     """Choose the own files that get a new item. Those that others still need stay too."""
     found = []
     for one in attachments_of(db, [note.id], people):
@@ -196,7 +200,7 @@ def _attachments(
         is_needed = one.now is not None and (one.is_standalone or one.audience != PRIVATE)
         stays = note.ending is Ending.STAYS or is_needed
         if not stays or widens(one.audience, now, people):
-            found.append(_moving(db, one.held, now, people, stays=stays))
+            found.append(_replaced_item(db, one.held, now, people, stays=stays))
     return found
 
 

@@ -21,7 +21,7 @@ from pknd.library.references import current_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import take_effect
-from pknd.storage.store.records.lost_moves import lacks_successor, waiting_retractions
+from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
 
 _PAUSE_SECONDS, _MOST_PAUSES = 0.1, 600
 """The wait for peers to send their records ends after a minute, since the item is shared meanwhile."""
@@ -29,7 +29,7 @@ _QUIET_PAUSES = 30
 """It ends sooner after three quiet seconds. Keys, and a new connection, can bring records after a lull."""
 
 
-class RepeatedMoves:
+class RepeatedAudienceChanges:
     def __init__(self, env: Environment, readers: ItemReaders, is_catching_up: Callable[[], bool]) -> None:
         self._env = env
         self._readers = readers

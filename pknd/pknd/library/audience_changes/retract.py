@@ -43,9 +43,9 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import MOVED, is_private_now, new_item_of, return_files
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
-from pknd.storage.store.records.moves import MOVED, is_private_now, moved_to, return_files
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
@@ -91,7 +91,7 @@ class Retracting:
         await asyncio.gather(*map(self._retract, earlier))
         done = await self._retract(planned)
         await self._env.store.erase_traces()
-        new = await self._env.store.read(lambda db: moved_to(db, planned.item))
+        new = await self._env.store.read(lambda db: new_item_of(db, planned.item))
         return Retracted(
             done.id,
             done.retraction,
@@ -141,13 +141,13 @@ class Retracting:
             if request.moved and not one.archive:
                 await self._keep_history(one.item)
             elif one.item in undone and not one.archive:
-                await self._undo_move(one.item)
+                await self._undo_audience_change(one.item)
         followed = []
         # They come first: once a note is gone, a second call would not find them.
         for attachment in attachments:
             followed.append(await self._follow(attachment))
             yield Progress(0, len(planned), attachment.item.title)
-        retract = partial(self._retract, moved=request.moved)
+        retract = partial(self._retract, replaced=request.moved)
         for at in range(0, len(planned), _AT_ONCE):
             done += await asyncio.gather(*map(retract, planned[at : at + _AT_ONCE]))
             yield Progress(len(done), len(planned), done[-1].title)
@@ -175,7 +175,7 @@ class Retracting:
         if drafts := await store.read(lambda db: history_drafts(db, store.files, item, view, now)):
             await self._publisher.publish(drafts)
 
-    async def _undo_move(self, item: Cid) -> None:
+    async def _undo_audience_change(self, item: Cid) -> None:
         """Bring back the item whose place an imported one took."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
@@ -229,7 +229,7 @@ class Retracting:
         reason = "it may be an item of its own" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
-    async def _retract(self, one: _Planned, *, moved: bool = False) -> RetractedItem:
+    async def _retract(self, one: _Planned, *, replaced: bool = False) -> RetractedItem:
         texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=one.item))
 
         def remember(db: sqlite3.Connection) -> None:
@@ -246,7 +246,7 @@ class Retracting:
             return RetractedItem(
                 cid_text(one.item), one.title, self._readers(one), 0, cid_text(made.record.id), archived=True
             )
-        is_kept = moved and await self._env.store.read(lambda db: is_private_now(db, one.item))
+        is_kept = replaced and await self._env.store.read(lambda db: is_private_now(db, one.item))
         record, outcome = await self._publisher.write_record(
             "retraction",
             Retraction(),

@@ -19,8 +19,14 @@ from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.audience_changes.drafts import body_of, moved_draft, notice_draft, stored, with_ids
-from pknd.library.audience_changes.plan import Ending, MovePlan, Moving, own_item, plan_move
+from pknd.library.audience_changes.drafts import body_of, new_item_draft, notice_draft, stored, with_ids
+from pknd.library.audience_changes.plan import (
+    AudienceChangePlan,
+    Ending,
+    ReplacedItem,
+    own_item,
+    plan_audience_change,
+)
 from pknd.library.audience_changes.wording import past_in_words, sentences
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.edit import origin_of
@@ -32,8 +38,8 @@ from pknd.library.versions.joined_text import read_joined
 from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.moves import moved_to
 
 _FETCH_SECONDS = 30.0
 _SECRET_BYTES = 8 * 1024 * 1024
@@ -57,7 +63,9 @@ class ItemReaders:
             await read_joined(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
             captured = await asyncio.to_thread(stored, store, held, people)
             text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
-            plan = await store.read(lambda db: plan_move(db, store.files, held, text, request, people))
+            plan = await store.read(
+                lambda db: plan_audience_change(db, store.files, held, text, request, people)
+            )
             if plan.audience == plan.item.audience and plan.kind == held.record.kind:
                 said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
                 return ReadersChanged(said, await self._items.told(held.record, (), unchanged=True))
@@ -72,24 +80,24 @@ class ItemReaders:
                 return ReadersChanged(tuple(lines))
             if not request.confirmed:
                 await self._check_harmless(plan)
-            record, notes = await self._move(plan)
+            record, notes = await self._apply(plan)
             return ReadersChanged(tuple(lines), await self._items.told(record, (*notes_on(captured), *notes)))
 
-    async def check_unmoved(self, item: str) -> None:
+    async def check_not_replaced(self, item: str) -> None:
         """Refuse the whole id of an item that has moved."""
         old = named_item(f"pkn:{item}")
-        if old is not None and await self._env.store.read(lambda db: moved_to(db, old) is not None):
+        if old is not None and await self._env.store.read(lambda db: new_item_of(db, old) is not None):
             step = NextStep(Step.SHOW_ITEM, {"item": item})
             raise DomainError(ErrorCode.CONFLICT, "it has other readers now, so nothing was sent", step)
 
-    async def _check_harmless(self, plan: MovePlan) -> None:
+    async def _check_harmless(self, plan: AudienceChangePlan) -> None:
         for one in (plan.item, *plan.attachments):
             title = repr(body_of(one.held).title)
             check_widening(self._publisher.people, title, one.audience, plan.audience, confirmed=False)
         if past := await self._env.store.read(lambda db: past_in_words(db, plan.retracted, self._env.now())):
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
-    async def _move(self, plan: MovePlan) -> tuple[Record, list[str]]:
+    async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
         """Write the new items before the old ones end, so that an interruption loses nothing."""
         await self._fetch_past(plan)
         new: dict[Cid, Cid] = {}
@@ -118,9 +126,9 @@ class ItemReaders:
                     notes.append(f"former readers may still have the old item: {names}")
         return record, notes
 
-    def _draft(self, plan: MovePlan, one: Moving, new: Mapping[Cid, Cid]) -> Draft:
+    def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> Draft:
         store, people = self._env.store, self._publisher.people
-        draft = moved_draft(store, one.held, plan.audience, people)
+        draft = new_item_draft(store, one.held, plan.audience, people)
         if one is not plan.item:
             return replace(draft, is_attached=True, handle=None)
         targets = {href: new.get(Cid(target), target) for href, target in plan.targets.items()}
@@ -147,7 +155,7 @@ class ItemReaders:
                 ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {found}", "share a text without that file"
             )
 
-    async def _fetch_past(self, plan: MovePlan) -> None:
+    async def _fetch_past(self, plan: AudienceChangePlan) -> None:
         """Fetch the texts for the kept history, since the retraction deletes them on all machines."""
         past = await self._env.store.read(
             lambda db: [one for cid in plan.retracted for one in versions(db, cid)]

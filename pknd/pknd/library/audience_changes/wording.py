@@ -12,7 +12,7 @@ from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.kept_history import past_of
-from pknd.library.audience_changes.plan import Ending, MovePlan
+from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
 from pknd.library.editing.archive import is_joint_page
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.sources.files import file_of
@@ -25,7 +25,9 @@ from pknd.storage.store.sources.source_files import came_of_file
 _MOST_NAMED = 10
 
 
-def sentences(db: sqlite3.Connection, plan: MovePlan, people: PeopleView, now: int) -> Iterator[str]:
+def sentences(
+    db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int
+) -> Iterator[str]:
     item = plan.item
     had, new = readers_in_words(people, item.audience), readers_in_words(people, plan.audience)
     title, is_copy = _titles([item.held]), item.ending is Ending.STAYS
@@ -67,7 +69,7 @@ def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str
     return " and ".join(count(number, name) for name, number in numbers.items() if number)
 
 
-def _past(db: sqlite3.Connection, plan: MovePlan, people: PeopleView, now: int) -> Iterator[str]:
+def _past(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int) -> Iterator[str]:
     item = plan.item
     if item.ending is Ending.RETRACTED:
         had = readers_in_words(people, item.audience)
@@ -82,16 +84,16 @@ def _past(db: sqlite3.Connection, plan: MovePlan, people: PeopleView, now: int) 
     yield from lines or ["it has no old versions and no comments"]
 
 
-def _files(db: sqlite3.Connection, plan: MovePlan, people: PeopleView) -> Iterator[str]:
+def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView) -> Iterator[str]:
     if along := [one.held for one in plan.attachments if one.ending is not Ending.STAYS]:
         yield f"attachments that go along: {_titles(along)}"
     if copied := [one.held for one in plan.attachments if one.ending is Ending.STAYS]:
         yield f"attachments that are copied, since they are still needed where they are: {_titles(copied)}"
         if any(file_of(db, one.record.item_id) for one in copied):
             yield "changes of their files will not reach the copies"
-    moving = {one.id for one in plan.attachments}
+    replaced = {one.id for one in plan.attachments}
     left = [
-        one for one in attachments_of(db, plan.retracted, people) if one.held.record.item_id not in moving
+        one for one in attachments_of(db, plan.retracted, people) if one.held.record.item_id not in replaced
     ]
     if kept := [
         one.held for one in left if one.now == one.audience and one.now not in (PRIVATE, plan.audience)

@@ -124,16 +124,16 @@ def with_earlier_comments(
     item = bases[0].record.body
     kind = item.payload.type if isinstance(item, Item) and item.payload is not None else None
     shared, typed = split(text.encode("utf-8", "replace"), kind)
-    moved = list(typed)
+    shifted = list(typed)
     for cid in last:
-        known = {comment.strip() for _, comment in moved}
+        known = {comment.strip() for _, comment in shifted}
         if missing := [one for one in insertions_of(db, own[cid].record) if one[1].strip() not in known]:
             before = read_text(db, files, own[cid], most=SHOWN_TEXT_BYTES) or ""
-            moved += _moved(missing, before.encode(), shared)
-    if moved == typed:
+            shifted += _shifted(missing, before.encode(), shared)
+    if shifted == typed:
         return text
     # A comment that has come to lie in code would be published with the next edit.
-    for places in (sorted(moved, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in moved]):
+    for places in (sorted(shifted, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in shifted]):
         whole = (data := inserted(shared, places)).decode("utf-8", "replace")
         if split(data, kind)[0] == shared and stays_hidden(whole, [whole], kind):
             return whole
@@ -154,7 +154,7 @@ def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> b
     return all(after.count(line) <= sum(one.count(line) for one in before) for line in lines)
 
 
-def _moved(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
+def _shifted(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
     """Keep each comment in its line. If that has changed, put it below the last line that has not."""
     old, new = before.split(b"\n"), after.split(b"\n")
     old_starts, new_starts = ([0, *accumulate(len(line) + 1 for line in lines[:-1])] for lines in (old, new))

@@ -18,7 +18,7 @@ from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemK
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown, heading_of
-from pknd.formats.capture.notes.texts import capture_page
+from pknd.formats.capture.notes.texts import capture_html
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.html import title_and_text
@@ -87,7 +87,7 @@ def _written(item: Item, request: EditRequest) -> Captured:
     if request.path is not None:
         return capture_file(Path(request.path))
     if item.payload is not None and item.payload.type == "text/html":
-        return capture_page(request.text or "", name=item.name or item.title)
+        return capture_html(request.text or "", name=item.name or item.title)
     captured = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
     if item.payload is not None and item.payload.type == "text/plain":
         # Which has no headings.

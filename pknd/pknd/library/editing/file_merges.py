@@ -17,8 +17,8 @@ from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.versions.joined import Joined, heads_beside, join
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import is_notice
 from pknd.storage.store.records.lookup import Held, get, notices_before
-from pknd.storage.store.records.moves import is_notice
 
 _MERGED = "merged with edits that are not in the file"
 
@@ -32,7 +32,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
         if held is None or not (heads := heads_beside(db, held)):
             return None
         item = cid_text(held.record.item_id)
-        if (joined := join(db, files, heads) or _across_move(db, files, held, heads)) is None:
+        if (joined := join(db, files, heads) or _across_audience_change(db, files, held, heads)) is None:
             step = NextStep(Step.MERGE_VERSIONS, {"item": item})
             return Notice("its change could not be merged with an edit, so both versions are current", step)
         merging = plan_merge(db, item, [cid_text(cid) for cid in joined.ids], me)
@@ -47,7 +47,9 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     return _MERGED
 
 
-def _across_move(db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]) -> Joined | None:
+def _across_audience_change(
+    db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
+) -> Joined | None:
     """Merge over a base that stayed with the earlier item. Readers lack it, so only the owner can."""
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)

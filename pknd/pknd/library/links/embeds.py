@@ -91,16 +91,16 @@ def assembled(text: Text, clean: Callable[[str, Links], str]) -> Markup:
         source = f'<p class="source">{link} {html.escape(note.remark)}</p>'
         return f'<div class="embed">{source}{assembled(note, clean)}</div>'
 
-    page = str(clean(text.html, text.links))
+    markup = str(clean(text.html, text.links))
     if notes:
-        page = _PLACE.sub(framed, page).replace("<p></p>", "")
-    return Markup(page)  # noqa: S704 - every part is clean
+        markup = _PLACE.sub(framed, markup).replace("<p></p>", "")
+    return Markup(markup)  # noqa: S704 - every part is clean
 
 
-def _without_anchors(page: str, item: str) -> str:
+def _without_anchors(markup: str, item: str) -> str:
     """Remove the ids of an embedded note, and lead its links to them to the note's own page."""
-    page = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(html.unescape(link[1]))}"', page)
-    return _ID.sub(r"\1", page)
+    markup = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(html.unescape(link[1]))}"', markup)
+    return _ID.sub(r"\1", markup)
 
 
 def _notes_in(text: Text) -> list[tuple[re.Match[str], str]]:

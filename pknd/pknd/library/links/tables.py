@@ -33,9 +33,9 @@ from pknd.library.links.guesses import guessed, path_in
 from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
 from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
-from pknd.storage.store.records.moves import later_items, present_id
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]

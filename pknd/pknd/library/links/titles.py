@@ -17,10 +17,10 @@ from pkn_protocol.records.targets import name_key, wanted_target
 from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.storage.store.records.audience_changes import earlier_items, has_head, new_item_of
 from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, folder_key
 from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
-from pknd.storage.store.records.moves import earlier_items, has_head, moved_to
 from pknd.storage.store.records.owners import owner_of
 
 _MOST_LOOKUPS = 2000
@@ -149,7 +149,7 @@ class Titles:
         if one.is_current or has_head(self._db, one.item):
             return one
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
-        new = self._db.execute(head, (moved_to(self._db, one.item),)).fetchone()
+        new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()
         return None if new is None else one._replace(item=new[0], audience=new[1])
 
     def _fits(self, one: Namesake, key: str) -> bool:

@@ -14,7 +14,7 @@ from pknd.storage.store.social.invitations import joined_after
 
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
     """List the changes that became known later than `after` (ms), and links that have worked since."""
-    links = [
+    invited = [
         Change(one.circle, view.me, True, one.joined)
         for one in joined_after(db, after)
         if one.circle and one.joined
@@ -29,6 +29,6 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
             own=one.person == view.me,
             trusted=one.person in view.trusted,
         )
-        for one in (*links, *changes_after(db, after))
+        for one in (*invited, *changes_after(db, after))
         if one.circle not in view.offered and one.person not in view.blocked
     )

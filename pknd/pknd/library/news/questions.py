@@ -22,7 +22,7 @@ from pknd.library.search.query_filters import admits, wanted_by
 from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
-from pknd.storage.store.sources.web_pages import counted_page
+from pknd.storage.store.sources.web_pages import counted_web_page
 
 K = TypeVar("K", bound=Hashable)
 
@@ -91,7 +91,7 @@ class Questions(Generic[K]):
         text: str | None = None
         read = False
         for key in self._standing.matching(
-            terms_of(without_sketch(record) if doubted else record, page=counted_page(db, record)),
+            terms_of(without_sketch(record) if doubted else record, page=counted_web_page(db, record)),
             item.lang or "",
         ):
             question, query = self._questions[key], self._queries[key]

@@ -43,7 +43,7 @@ from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.drafts import item_body, wording_of
-from pknd.library.publishing.web_pages import with_page, with_page_of
+from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.library.versions.editors import becomes_page
 from pknd.social.circles.team_keys import circle_key, last_key
 from pknd.social.circles.team_writer import TeamWriter
@@ -55,10 +55,10 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
+from pknd.storage.store.records.audience_changes import MOVED
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.lasting import Lasting, lasting_fields
-from pknd.storage.store.records.moves import MOVED
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
@@ -67,7 +67,7 @@ from pknd.storage.store.social.teams import (
     known_circle,
 )
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
-from pknd.storage.store.sources.web_pages import put_page
+from pknd.storage.store.sources.web_pages import put_web_page
 
 
 @value_class
@@ -91,7 +91,7 @@ class Draft:
     """The version that it is a cutting of."""
     expires: int | None = None
     """When it is deleted everywhere, in ms since 1970."""
-    page: str = ""
+    web_page_text: str = ""
     """The text of a bookmark's page, just fetched."""
     targets: Targets | None = None
     """The targets of the text's links, where an import has found them. They are added to `links`."""
@@ -235,7 +235,7 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
-        body = self._with_links(self._with_page(self._with_lasting(body, draft), draft), draft)
+        body = self._with_links(self._with_web_page(self._with_lasting(body, draft), draft), draft)
         body = with_mentions(body, captured, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
@@ -286,9 +286,9 @@ class Publisher:
 
         def work(db: sqlite3.Connection) -> None:
             for one in made:
-                if one.draft.page:
+                if one.draft.web_page_text:
                     # First, so that the index finds it.
-                    put_page(db, one.record.item_id, one.draft.page)
+                    put_web_page(db, one.record.item_id, one.draft.web_page_text)
             outcomes = ingest_many(db, arrivals, now=now, near=near)
             blocks: list[tuple[Cid, bytes, int]] = []
             for one, outcome in zip(made, outcomes, strict=True):
@@ -424,12 +424,12 @@ class Publisher:
             return with_targets(body, draft.targets, item)
         return with_targets(body, read(find), item) if hrefs else body
 
-    def _with_page(self, item: Item, draft: Draft) -> Item:
-        if draft.page:
-            return with_page(item, draft.page)
+    def _with_web_page(self, item: Item, draft: Draft) -> Item:
+        if draft.web_page_text:
+            return with_web_page(item, draft.web_page_text)
         if item.url is None or not draft.replaces:
             return item
-        return self._env.store.read_now(lambda db: with_page_of(db, item, draft.replaces[0]))
+        return self._env.store.read_now(lambda db: with_web_page_of(db, item, draft.replaces[0]))
 
     async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
         """Seal the comments of texts for the user's own devices."""
@@ -539,7 +539,12 @@ def _bytes_needed(made: Made) -> int:
     copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
     size = 0 if copied is None else copied.size
     size += 3 * sum(len(text) for _, text in made.hidden)
-    return 3 * len(made.wire.block) + sum(len(block) for _, block in blocks) + size + len(made.draft.page)
+    return (
+        3 * len(made.wire.block)
+        + sum(len(block) for _, block in blocks)
+        + size
+        + len(made.draft.web_page_text)
+    )
 
 
 def _expect_added(outcome: Outcome, record: Record) -> None:

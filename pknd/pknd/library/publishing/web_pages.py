@@ -17,7 +17,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
 from pknd.base.places import Place, place_of_host
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.traces.changes import reader_of
@@ -28,7 +28,7 @@ from pknd.formats.media.facts import Facts, unpacked
 from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.records.lookup import get
 
-PAGE_TEXT_BYTES = 256 * 1024
+WEB_PAGE_TEXT_BYTES = 256 * 1024
 """Text that is kept of a page: some 40,000 words, indexed in tens of milliseconds."""
 _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 """Large enough for a paper as PDF. The user waits for it."""
@@ -50,7 +50,7 @@ class WebPage:
     is_private: bool = False
 
 
-class PageFetcher:
+class WebPageFetcher:
     """Fetcher of pages. A confined process of its own parses HTML; `media` reads PDFs."""
 
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
@@ -72,7 +72,7 @@ class PageFetcher:
             problem = "; ".join(filter(None, (error.message, error.hint)))
             return WebPage(problem=problem, is_private=is_private or error.is_private)
         read = await asyncio.to_thread(self._read, answer)
-        text = clipped(read.text[:PAGE_TEXT_BYTES], PAGE_TEXT_BYTES).strip()
+        text = clipped(read.text[:WEB_PAGE_TEXT_BYTES], WEB_PAGE_TEXT_BYTES).strip()
         title = clipped(" ".join(read.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
         return WebPage(
             title, text, None if text else "the page has no readable text", is_private or answer.is_private
@@ -86,7 +86,7 @@ class PageFetcher:
         data = answer.data or b""
         if answer.media_type == PDF:
             return self._media.facts(PDF, reader_of(data), len(data)) or Facts()
-        source = decode_page(data, answer.charset)
+        source = decode_html(data, answer.charset)
         if answer.media_type not in _HTML:
             return Facts(text=source)
         data = source.encode("utf-8", "replace")[:_MARKUP_BYTES]
@@ -99,12 +99,12 @@ class PageFetcher:
         return Facts(title=title or "", text=text)
 
 
-def entry_page(title: str, markdown: str) -> WebPage:
+def entry_as_web_page(title: str, markdown: str) -> WebPage:
     """Take a feed's entry for its page. Addresses are left out: those of a paid feed hold a token."""
-    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), PAGE_TEXT_BYTES).strip())
+    return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), WEB_PAGE_TEXT_BYTES).strip())
 
 
-def with_page(item: Item, text: str) -> Item:
+def with_web_page(item: Item, text: str) -> Item:
     """Give an item the excerpt and the sketch of its page."""
     return replace(
         item,
@@ -113,7 +113,7 @@ def with_page(item: Item, text: str) -> Item:
     )
 
 
-def with_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
+def with_web_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
     """Keep what an earlier version says of the page, unless the address has changed."""
     held = get(db, version)
     before = None if held is None else held.record.body

@@ -55,8 +55,8 @@ class BookmarkList:
         groups.sort(key=max, reverse=True)
         if wanted.popular:
             groups.sort(key=lambda group: -len({one.author for one in group}))
-        page = groups[wanted.offset : wanted.offset + wanted.limit]
-        return Bookmarks(tuple(self._bookmark(db, group, view, now) for group in page), len(groups))
+        batch = groups[wanted.offset : wanted.offset + wanted.limit]
+        return Bookmarks(tuple(self._bookmark(db, group, view, now) for group in batch), len(groups))
 
     def _by_address(self, db: sqlite3.Connection, view: PeopleView, now: int) -> list[list[_Kept]]:
         people, known = view.neighbours, {}

@@ -32,12 +32,12 @@ from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
+from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get, notices_before, versions
-from pknd.storage.store.records.moves import moved_to
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.feeds import enclosures_of
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 
 _MOST_CUTTINGS = 50
 _MOST_BACKLINKS = 50
@@ -122,12 +122,12 @@ def detail_of(
         link=item_link(summary.item),
         text=text,
         text_state=state,
-        page_text=page_text(db, record),
+        page_text=web_page_text(db, record),
         has_page=has_page(record),
         from_feed=is_feed_entry(db, held),
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=cuttings,
-        moved_to=cid_text(new) if (new := moved_to(db, record.item_id)) else None,
+        moved_to=cid_text(new) if (new := new_item_of(db, record.item_id)) else None,
         earlier=tuple(cid_text(one.record.id) for one in notices_before(db, record.item_id)),
         joint=is_joint_page(db, view, record.item_id),
         cut_from=origin_of(db, item, view),

@@ -35,7 +35,7 @@ from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.publishing.web_pages import entry_page
+from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record
 from pknd.library.remarks.verdicts import base_of_mark, verdicts_on
 from pknd.library.sources.publish import Unchanged, prepare
@@ -243,10 +243,10 @@ class Remarks:
                 "publish a bookmark or a note of your own",
             )
         await asyncio.to_thread(_check_secret, note, audience)
-        page = await store.read(lambda db: entry_page(item.title, note_of(db, store.files, item)))
+        web_page = await store.read(lambda db: entry_as_web_page(item.title, note_of(db, store.files, item)))
         # Nothing of an earlier bookmark for other readers is in this one.
         wanted = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
-        ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, page, default=audience)
+        ready = await asyncio.to_thread(prepare, store, self._publisher, wanted, web_page, default=audience)
         if isinstance(ready, Unchanged):
             return self._told(ready.record, held, unchanged=True)
         [made] = await self._publisher.publish([ready[0].draft])

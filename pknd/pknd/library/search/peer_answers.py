@@ -25,7 +25,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
-from pknd.storage.store.sources.web_pages import counted_page
+from pknd.storage.store.sources.web_pages import counted_web_page
 
 
 @value_class
@@ -113,7 +113,7 @@ class PeerAnswers:
                 continue
             found_by = without_sketch(record) if record.author in view.doubted else record
             stems = None if has_page(record) else _stems_here(db, one, state)
-            text = text_score(found_by, state.query, state.statistics, stems, counted_page(db, record))
+            text = text_score(found_by, state.query, state.statistics, stems, counted_web_page(db, record))
             if text is None:
                 continue
             verdict = _verdict(db, one, state)

@@ -14,7 +14,7 @@ from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 
 TEXT_BYTES = 512 * 1024
 """Beginning of a text in which phrases and passages are looked for."""
@@ -52,9 +52,9 @@ class Texts:
             return PartialText(found.text) if len(found.text.encode()) > TEXT_BYTES - 4 else found.text
         text = read_text(db, self._files, held, most=TEXT_BYTES)
         if isinstance(item, Item) and has_page(held.record):
-            page = None if self._for_peers else page_text(db, held.record)
-            both = f"{text or ''}\n\n{without_heading(page or item.excerpt, item.title)}".strip()
-            return PartialText(both) if page is None else both
+            web_page = None if self._for_peers else web_page_text(db, held.record)
+            both = f"{text or ''}\n\n{without_heading(web_page or item.excerpt, item.title)}".strip()
+            return PartialText(both) if web_page is None else both
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
         return seen_text(text, item.payload.type)

@@ -18,8 +18,8 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, canonical
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.audience_changes import first_held, new_item_of
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.moves import first_held, moved_to
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -51,7 +51,7 @@ def source_of(
 ) -> Source | None:
     """Find the item that a file was published as, at its path or at its earlier one. `taken` are places whose
     item another file continues."""
-    known = source_at(db, file.path) or _moved_elsewhere(db, file)
+    known = source_at(db, file.path) or _replaced_elsewhere(db, file)
     if known is not None:
         return known
     same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
@@ -68,10 +68,10 @@ def source_of(
     return alike[0] if len(alike) == 1 else None
 
 
-def _moved_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
+def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
     """Follow a move by another machine, whose retraction arrived before the new item."""
     for old in retracted_sources(db, file):
-        if (new := moved_to(db, old.item)) is not None and path_of(db, new) is None:
+        if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
             return Source(old.file, new, first_held(db, new))
     return None
 

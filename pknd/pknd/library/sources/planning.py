@@ -229,14 +229,14 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
     # After a drop or a move the source names a version that may have edits that the file lacks.
     dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
     if dropped and digest_of_content(stored.data or b"") != source.file.content:
-        return (_base_before_move(db, files, source) or min(dropped),)
+        return (_base_before_audience_change(db, files, source) or min(dropped),)
     # Own changes of fields alone are carried over, and need no merge.
     own = (one.record for one in found if one.head and one.record.author == came.record.author)
     same = [one.id for one in own if stored_text(db, files, one) == stored]
     return replaced_by(found, [source.record, *same])
 
 
-def _base_before_move(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
+def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
     """Find a file's last text among the versions that a move left behind. A notice stands for a lost one."""
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):

@@ -44,7 +44,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.sources.source_files import Source, SourceFile
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.storage.store.store import Store
 
 
@@ -56,7 +56,7 @@ class Given:
     captured: Captured
     file: SourceFile | None = None
     alone: Captured | None = None
-    page: WebPage = field(default_factory=WebPage)
+    web_page: WebPage = field(default_factory=WebPage)
 
 
 @value_class
@@ -124,14 +124,16 @@ def prepare(
     store: Store,
     publisher: Publisher,
     request: PublishRequest,
-    page: WebPage,
+    web_page: WebPage,
     *,
     default: str,
     is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
     """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
     steps, because on a busy machine each thread waits for its turn."""
-    given = replace(_with_circles(capture_given(request), publisher.people, request.audience), page=page)
+    given = replace(
+        _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
+    )
     lang = publisher.default_lang
     planned = store.read_now(
         lambda db: plan(
@@ -221,14 +223,14 @@ def plan(
 def _new_bookmark(
     db: sqlite3.Connection, given: Given, request: PublishRequest, default: str, default_lang: str
 ) -> ToWrite:
-    captured, page = given.captured, given.page
+    captured, web_page = given.captured, given.web_page
     audience = audience_of(request.audience, captured.audience, default)
-    notes = [] if page.problem is None else [f"saved without the page's text: {page.problem}"]
+    notes = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
     if audience != PRIVATE and (reason := _held_back(given, request)) is not None:
         audience = PRIVATE
         notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
-    said = _with_fields(_named_by(page, captured, default_lang), request)
-    return ToWrite(Draft(said, audience, page=page.text), tuple(notes))
+    said = _with_fields(_named_by(web_page, captured, default_lang), request)
+    return ToWrite(Draft(said, audience, web_page_text=web_page.text), tuple(notes))
 
 
 def _bookmark_again(
@@ -239,29 +241,29 @@ def _bookmark_again(
     before: Held,
     default_lang: str,
 ) -> ToWrite | Unchanged:
-    item, record, page = before.record.body, before.record, given.page
+    item, record, web_page = before.record.body, before.record, given.web_page
     was = record.audience or PUBLIC
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
         other = _new_bookmark(db, given, request, was, default_lang)
         behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
         return replace(other, notes=(*other.notes, *behind, _note_on_other(was, record.item_id)))
-    notes = [] if page.problem is None else [f"the page was not read this time: {page.problem}"]
-    if page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
+    notes = [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
+    if web_page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
         # The user has shared the address, and nothing of what is behind it.
-        page = WebPage()
+        web_page = WebPage()
         notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = as_written(db, record, note_of(db, files, item))
     is_new = request.text is not None and request.text != note
-    if not is_new and _says_all(record, request) and page.text in ("", page_text(db, record)):
+    if not is_new and _says_all(record, request) and web_page.text in ("", web_page_text(db, record)):
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     draft = Draft(
-        _with_fields(said if has_page(record) else _named_by(page, said, default_lang), request),
+        _with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request),
         was,
         record.item_id,
         replaced_by_next(db, record.item_id, record.author),
         () if is_new else item.links,
-        page=page.text,
+        web_page_text=web_page.text,
     )
     return ToWrite(draft, tuple(notes))
 
@@ -280,18 +282,18 @@ def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
     )
 
 
-def _named_by(page: WebPage, captured: Captured, default_lang: str) -> Captured:
+def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captured:
     """Give a bookmark the language of its page, and its title unless the user chose one."""
-    if page.title and captured.title == address_title(captured.url or ""):
-        captured = replace(captured, title=page.title)
-    return replace(captured, lang=guess_language(page.text, default_lang)) if page.text else captured
+    if web_page.title and captured.title == address_title(captured.url or ""):
+        captured = replace(captured, title=web_page.title)
+    return replace(captured, lang=guess_language(web_page.text, default_lang)) if web_page.text else captured
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
     """Say why a bookmark is not shared; None if it may be, or if the user named its readers."""
     if request.audience is not None or given.captured.audience is not None:
         return None
-    return IN_PRIVATE_NETWORK if given.page.is_private else private_reason(request.url or "")
+    return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")
 
 
 def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:

@@ -20,8 +20,8 @@ from pknd.library.references import find_item, version_numbers
 from pknd.library.versions.joined import join
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.moves import moved_to
 from pknd.storage.store.records.owners import owner_of
 
 
@@ -42,7 +42,7 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         DomainError: there is no such version, it is current already, or the user may not continue it.
     """
     held = find_item(db, ref)
-    if not request.restore and (new := moved_to(db, held.record.item_id)) is not None:
+    if not request.restore and (new := new_item_of(db, held.record.item_id)) is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         )

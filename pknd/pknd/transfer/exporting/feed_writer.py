@@ -108,7 +108,7 @@ class FeedWriter:
         wanted = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
         found: list[ItemSummary] = []
         for audience in wanted:
-            page = await self.items.listed(
+            batch = await self.items.listed(
                 ListFilter(
                     choice.tags,
                     choice.author,
@@ -119,7 +119,7 @@ class FeedWriter:
                     limit=choice.limit,
                 )
             )
-            found += page.items
+            found += batch.items
         return found
 
     async def _asked(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
@@ -177,9 +177,9 @@ class FeedWriter:
         if not item.text:
             return ""
         if item.media_type == "text/markdown":
-            page = await renderer.markdown(item.text, item.title)
+            markup = await renderer.markdown(item.text, item.title)
         else:
-            page = item.text if item.media_type == "text/html" else as_written(item.text)
+            markup = item.text if item.media_type == "text/html" else as_written(item.text)
         shown = {}
         for linked in item.linked:
             if (linked.media_type or "").startswith(_SHOWN_IN_TEXTS):
@@ -197,4 +197,4 @@ class FeedWriter:
             # Other texts are entries of their own, or not for the readers of this feed.
             return shown.get(links.find(href) or "")
 
-        return str(await asyncio.to_thread(lambda: cleaned(links.in_place(page), find, find)))
+        return str(await asyncio.to_thread(lambda: cleaned(links.in_place(markup), find, find)))

@@ -28,7 +28,7 @@ from pknd.storage.store.records.lookup import get, time_of
 from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 
 _ENTRY_ID = re.compile(rb"<entry\b[^>]*>\s*<id>(?:pkn:)?([^<]*)</id>")
 _FEED_MARK = b"<id>did:key:"
@@ -104,7 +104,7 @@ class LastCopies:
 
 def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a version has hidden comments or a saved page, which no friend can give back."""
-    return bool(insertions_of(db, record)) or page_text(db, record) is not None
+    return bool(insertions_of(db, record)) or web_page_text(db, record) is not None
 
 
 def bundle_holds_more(db: sqlite3.Connection, path: Path, *, now: int) -> bool:

@@ -27,7 +27,7 @@ from pknd.transfer.exporting.file_names import FreePaths, is_numbered, portable_
 from pknd.transfer.exporting.relative_links import Target
 
 MARKDOWN = "text/markdown"
-_PAGE = 1000
+_BATCH = 1000
 
 
 @dataclass(slots=True)
@@ -65,9 +65,9 @@ def chosen(
         author = find_person(db, view, request.author)
     wanted = Filter(clean_tags(request.tags), author, request.kind, request.since, audience, now)
     before: tuple[int, int] | None = None
-    while page := listed(db, wanted, limit=_PAGE, before=before):
-        yield from page
-        before = (page[-1].record.time, page[-1].rowid)
+    while batch := listed(db, wanted, limit=_BATCH, before=before):
+        yield from batch
+        before = (batch[-1].record.time, batch[-1].rowid)
 
 
 class Layout:

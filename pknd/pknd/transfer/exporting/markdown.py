@@ -33,14 +33,14 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
-from pknd.storage.store.sources.web_pages import page_text
+from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.front_matter import front_matter
 from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out
 from pknd.transfer.exporting.relative_links import with_relative_links
-from pknd.transfer.exporting.remarks import page_section, remarks_text
+from pknd.transfer.exporting.remarks import remarks_text, web_page_section
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
 
 BATCH = 100
@@ -168,8 +168,8 @@ class MarkdownExport:
             links=others,
         )
         remarks = remarks_text(db, one.item, view, now=self._env.now())
-        if (page := page_text(db, held.record)) is not None:
-            remarks = (remarks or REMARKS_MARK) + page_section(page)
+        if (web_page := web_page_text(db, held.record)) is not None:
+            remarks = (remarks or REMARKS_MARK) + web_page_section(web_page)
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")

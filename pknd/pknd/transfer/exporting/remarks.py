@@ -24,7 +24,7 @@ def remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: in
     return REMARKS_MARK + "\n" + "\n\n".join(_parts(db, item, view, now)) + "\n"
 
 
-def page_section(text: str) -> str:
+def web_page_section(text: str) -> str:
     """Write the saved page of a bookmark as a quotation."""
     return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
 

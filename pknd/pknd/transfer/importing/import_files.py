@@ -41,7 +41,7 @@ from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
-from pknd.transfer.importing.left_behind import leave_notices, moving_files
+from pknd.transfer.importing.left_behind import leave_notices, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
 from pknd.transfer.importing.placing import Placer, Placing
@@ -176,7 +176,7 @@ class Importer:
             traces=request.keep_metadata,
         )
         done, linked = writer.done, 0
-        moving = await self._env.store.read(lambda db: moving_files(db, planned.new, people))
+        replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
         if not request.dry_run:
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
@@ -192,9 +192,9 @@ class Importer:
                 linked += step.linked
                 done.notes += [_not_linked(path, error) for path, error in step.failed]
                 yield Progress(step.seen, len(late), "links")
-            moving = {} if done.is_volume_full else moving
-            moved = [(planned.new[number], old) for number, old in moving.items() if number in done.stored]
-            async for progress in leave_notices(self._env.store, self._publisher, moved):
+            replaced = {} if done.is_volume_full else replaced
+            pairs = [(planned.new[number], old) for number, old in replaced.items() if number in done.stored]
+            async for progress in leave_notices(self._env.store, self._publisher, pairs):
                 yield progress
         gone, more = await asyncio.to_thread(
             gone_from,
@@ -221,7 +221,7 @@ class Importer:
                 *await self._env.store.read(lambda db: list(dead_links(db, people, survey, new))),
             ),
             tuple(
-                left_for(left, people, moves=number in moving)
+                left_for(left, people, moves=number in replaced)
                 for number, left in planned.left.items()
                 if number in new
             ),

@@ -18,7 +18,9 @@ from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH
 
 
-def moving_files(db: sqlite3.Connection, plans: Mapping[int, Plan], people: PeopleView) -> dict[int, Held]:
+def replaced_versions(
+    db: sqlite3.Connection, plans: Mapping[int, Plan], people: PeopleView
+) -> dict[int, Held]:
     """Find the earlier items that can end: nobody loses them, and they have no edit that their file lacks."""
     found = {}
     for number, plan in plans.items():
@@ -33,15 +35,15 @@ def moving_files(db: sqlite3.Connection, plans: Mapping[int, Plan], people: Peop
 
 
 async def leave_notices(
-    store: Store, publisher: Publisher, moved: list[tuple[Plan, Held]]
+    store: Store, publisher: Publisher, replaced: list[tuple[Plan, Held]]
 ) -> AsyncGenerator[Progress, None]:
     """End the earlier items of files whose new items are stored."""
-    for at in range(0, len(moved), BATCH):
-        await publisher.publish(await store.read(partial(_notices, moved=moved[at : at + BATCH])))
-        yield Progress(at, len(moved), "earlier items")
+    for at in range(0, len(replaced), BATCH):
+        await publisher.publish(await store.read(partial(_notices, replaced=replaced[at : at + BATCH])))
+        yield Progress(at, len(replaced), "earlier items")
 
 
-def _notices(db: sqlite3.Connection, moved: list[tuple[Plan, Held]]) -> list[Draft]:
+def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[Draft]:
     return [
-        notice_draft(db, [old], new.item) for plan, old in moved if (new := source_at(db, plan.file.path))
+        notice_draft(db, [old], new.item) for plan, old in replaced if (new := source_at(db, plan.file.path))
     ]

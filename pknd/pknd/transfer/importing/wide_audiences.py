@@ -15,8 +15,8 @@ from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.audience_changes import has_head
 from pknd.storage.store.records.lookup import versions
-from pknd.storage.store.records.moves import has_head
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 

@@ -209,7 +209,7 @@ def services(script: Script, home: Home) -> Services:
         identity=every,
         collections=every,
         items=every,
-        pages=every,
+        editing=every,
         remarks=every,
         work=every,
         folders=every,

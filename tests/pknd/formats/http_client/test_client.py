@@ -12,7 +12,7 @@ import pytest
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.places import Place, place_of_host, place_of_ip
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.http_client.client import HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.site import Loopback, Site, redirect, serving, told
@@ -198,10 +198,10 @@ def test_hosts_are_classified(host: str, place: Place) -> None:
     ],
 )
 def test_a_wrong_charset_does_no_harm(data: bytes, charset: str | None) -> None:
-    assert decode_page(data, charset) == "Käse und Brötchen"
+    assert decode_html(data, charset) == "Käse und Brötchen"
 
 
 def test_a_page_cannot_name_a_codec_that_takes_minutes() -> None:
     # Decoding this as Punycode takes quadratic time.
     page = b"<meta charset=punycode>" + b"a" * 300_000 + b"-" + b"b" * 300_000 + b"\xe4"
-    assert decode_page(page, "punycode").startswith("<meta")
+    assert decode_html(page, "punycode").startswith("<meta")

@@ -10,11 +10,11 @@ from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.work import ImportRequest
+from tests.support.audience_changes import PICTURE
 from tests.support.authoring import finds, friends, reads, seen
 from tests.support.folders import imported, write
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, befriend, join, meet, until_read
-from tests.support.moves import PICTURE
 from tests.support.page import anna
 
 __all__ = ["anna"]

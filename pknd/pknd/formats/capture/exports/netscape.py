@@ -10,7 +10,7 @@ from pathlib import Path
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 
 MOST_BYTES = 256 * 1024 * 1024
 """Some 500,000 bookmarks with their icons."""
@@ -47,7 +47,7 @@ def read_text(path: Path, name: str) -> str:
     """
     if path.stat().st_size > MOST_BYTES:
         raise CaptureError("too-large", f"{name} is larger than 256 MiB", "export fewer bookmarks at once")
-    return decode_page(path.read_bytes(), None)
+    return decode_html(path.read_bytes(), None)
 
 
 def _bookmarks(source: str) -> Iterator[Bookmark]:

@@ -38,7 +38,7 @@ from pknd.formats.capture.files.regular_files import NotRegular, open_regular, r
 from pknd.formats.capture.notes.export_notes import with_noted_fields
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.stated_fields import narrowed
-from pknd.formats.capture.notes.texts import capture_data, capture_page, capture_plain
+from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
 from pknd.formats.capture.syntax.encodings import decode_other
 from pknd.formats.capture.syntax.links import links_of
 
@@ -149,7 +149,7 @@ def _captured_text(path: Path, text: str) -> Captured:
         case "text/plain":
             captured = capture_plain(text, name=name, stem=title_of(path))
         case "text/html":
-            return capture_page(text, name=name)
+            return capture_html(text, name=name)
         case kind:
             return capture_data(text, kind, name=name)
     if captured.dated is None and (dated := date_in_name(stem_of(path))) is not None:

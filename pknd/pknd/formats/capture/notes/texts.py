@@ -49,7 +49,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     )
 
 
-def capture_page(source: str, *, name: str) -> Captured:
+def capture_html(source: str, *, name: str) -> Captured:
     """A web page; generators of sites put front matter before its source."""
     front = read_front_matter(source) if source.lstrip()[:1] in ("-", "+") else FrontMatter((), source)
     title, seen = title_and_text(front.body)

@@ -25,7 +25,7 @@ _TOKEN = re.compile(
     rf"|(?P<html><!--)|(?P<percents>{_PERCENTS})",
     re.MULTILINE | re.IGNORECASE,
 )
-_IN_PAGE = re.compile(
+_IN_HTML = re.compile(
     r"(?P<comment><!--(?:>|->|.*?(?:--!?>|\Z)))"
     r"|<(script|style|textarea|title|xmp)(?=[\s>]).*?(?:</\2|\Z)"
     r"""|<[a-z](?>[^>=]++|=\s*+(?:"[^"]*+"?|'[^']*+'?)?)*+""",
@@ -51,7 +51,7 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
     if not is_marked or media_type not in (MARKDOWN, HTML):
         return []
     if media_type == HTML:
-        found: Iterator[Span] = (one.span() for one in _IN_PAGE.finditer(text) if one["comment"])
+        found: Iterator[Span] = (one.span() for one in _IN_HTML.finditer(text) if one["comment"])
     else:
         found = _Scanner(text).comments()
     spans: list[Span] = []

@@ -75,7 +75,7 @@ _WITHIN_WORDS = "’·‐\xad"
 _ALPHABETS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 
-def decode_page(data: bytes, charset: str | None) -> str:
+def decode_html(data: bytes, charset: str | None) -> str:
     """Decode a page or feed from a web server, which may name its encoding, and may be wrong; blocking.
 
     What cannot be decoded becomes a replacement character.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, resolved
@@ -31,5 +31,5 @@ def read_epub(file: BinaryIO, found: Extraction) -> None:
         elif part not in package:
             found.problem = Problem.DAMAGED
         else:
-            for line in body_text(decode_page(b"".join(package.chunks(part)), "utf-8")).splitlines():
+            for line in body_text(decode_html(b"".join(package.chunks(part)), "utf-8")).splitlines():
                 found.add(line)

@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 from pkn_protocol.file_formats import document_format
 from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.capture.syntax.encodings import decode_page
+from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction, whole
 from pknd.formats.media.facts import Problem
@@ -48,7 +48,7 @@ def _add_part(part: Message, found: Extraction) -> None:
         if (document := document_format(kind, name)) is not None:
             found.read(document, io.BytesIO(data))
         elif kind.startswith(("text/", "multipart/")):
-            text = decode_page(data, part.get_content_charset())
+            text = decode_html(data, part.get_content_charset())
             found.add(body_text(text) if kind == "text/html" else text)
 
 

@@ -40,7 +40,7 @@ from pknd.storage.store.index.postings import (
     postings_of_sketches,
 )
 from pknd.storage.store.rows import insert_rows, select_in
-from pknd.storage.store.sources.web_pages import counted_page
+from pknd.storage.store.sources.web_pages import counted_web_page
 
 _FEW_STEMS = 256
 """Up to this number, finding each stem is quicker than counting whole chunks."""
@@ -85,7 +85,9 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
         terms = (
-            plain_terms(believed) if one.plain else terms_of(believed, one.text, counted_page(db, one.record))
+            plain_terms(believed)
+            if one.plain
+            else terms_of(believed, one.text, counted_web_page(db, one.record))
         )
         others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
         lengths[one.rowid] = terms.length

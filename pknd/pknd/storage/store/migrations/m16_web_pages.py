@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sqlite_utils import Database
 
-from pknd.storage.store.sources.web_pages import reindex_pages
+from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 _SCHEMA = (
     "CREATE TABLE web_page (item BLOB PRIMARY KEY, text TEXT NOT NULL)",
@@ -20,4 +20,4 @@ def web_pages(db: Database) -> None:
     """Prepare the table. Earlier programs kept the words of others' pages without indexing them."""
     for statement in _SCHEMA:
         db.execute(statement)
-    reindex_pages(db.conn, [author for (author,) in db.execute("SELECT author FROM near")])
+    reindex_web_pages(db.conn, [author for (author,) in db.execute("SELECT author FROM near")])

@@ -28,14 +28,14 @@ from pknd.storage.store.migrations.m19_large_homes import large_homes
 from pknd.storage.store.migrations.m21_handles import handles
 from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
-from pknd.storage.store.migrations.m24_circle_links import circle_links
+from pknd.storage.store.migrations.m24_circle_invitations import circle_invitations
 from pknd.storage.store.migrations.m25_circle_work import circle_work
 from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.migrations.m28_places import places
 from pknd.storage.store.migrations.m29_item_names import item_names
 from pknd.storage.store.migrations.m30_words import words
-from pknd.storage.store.migrations.m31_moves import moves
+from pknd.storage.store.migrations.m31_audience_changes import audience_changes
 from pknd.storage.store.migrations.m32_seen_news import seen_news
 from pknd.storage.store.migrations.m33_embeddings import embeddings
 from pknd.storage.store.rows import parts, select_in
@@ -318,13 +318,13 @@ MIGRATIONS(name="0020_term_vectors")(term_vectors)
 MIGRATIONS(name="0021_handles")(handles)
 MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
-MIGRATIONS(name="0024_circle_links")(circle_links)
+MIGRATIONS(name="0024_circle_links")(circle_invitations)
 MIGRATIONS(name="0025_circle_work")(circle_work)
 MIGRATIONS(name="0026_author_totals")(author_totals)
 MIGRATIONS(name="0027_teams")(teams)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)
 MIGRATIONS(name="0030_words")(words)
-MIGRATIONS(name="0031_moves")(moves)
+MIGRATIONS(name="0031_moves")(audience_changes)
 MIGRATIONS(name="0032_seen_news")(seen_news)
 MIGRATIONS(name="0033_embeddings")(embeddings)

@@ -18,11 +18,11 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.former_members import former_members, is_withheld
 from pknd.storage.store.records.ingest import add_payload, ingest, scope_of
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.moves import index_moves
 from pknd.storage.store.records.places import place_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
 from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
@@ -171,7 +171,7 @@ class _Run:
         insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
         self._add_to_sums(placed)
         note_arrivals(db, [one.cited for one in placed])
-        index_moves(db, [(one.cited, one.item) for one in placed])
+        index_audience_changes(db, [(one.cited, one.item) for one in placed])
         index_links(db, [(one.cited, one.item) for one in placed])
         index_names(db, [(one.cited, one.item) for one in placed])
         place_new_items(db, [(one.cited, one.arrival.cited, one.item) for one in placed])

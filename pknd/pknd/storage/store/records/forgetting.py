@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.retention import give_pages_back
+from pknd.storage.store.records.retention import release_database_pages
 
 MARK_BYTES = 100
 """Size of a retraction's tombstone row."""
@@ -23,7 +23,7 @@ def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's records, and count them."""
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
     gone = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
-    give_pages_back(db)
+    release_database_pages(db)
     return gone
 
 

@@ -33,13 +33,13 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
+from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
-from pknd.storage.store.records.lost_moves import is_lost_move
-from pknd.storage.store.records.moves import index_moves
+from pknd.storage.store.records.lost_audience_changes import is_lost_audience_change
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import place_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
@@ -73,9 +73,9 @@ def ingest(
     known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
     if known is not None and (inner is None or known[1] is not None):
         return Outcome(Status.KNOWN, known[1] or known[0])
-    if inner is not None and (is_withheld(db, inner, record.id) or is_lost_move(db, inner)):
+    if inner is not None and (is_withheld(db, inner, record.id) or is_lost_audience_change(db, inner)):
         inner = replace(inner, understood=False)
-    elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_move(db, record)):
+    elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_audience_change(db, record)):
         record = replace(record, understood=False)
     refusal = refusal_of(record, inner, now, Facts(db)) or retracted(db, record, inner)
     if refusal is not None:
@@ -256,7 +256,7 @@ def _add_item(
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
     else:
         refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
-    index_moves(db, [(rowid, item)])
+    index_audience_changes(db, [(rowid, item)])
     if item.tags:
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",

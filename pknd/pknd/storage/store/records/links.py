@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
-from pknd.storage.store.records.moves import moved_within, present_id
+from pknd.storage.store.records.audience_changes import new_item_within, present_id
 from pknd.storage.store.rows import insert_rows
 
 _NAMES = (
@@ -64,7 +64,7 @@ def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | 
             " LIMIT 1",
             (target, low, high, record.item_id, record.kind, record.author),
         ).fetchone()
-    return moved_within(db, low, high) if row is None else present_id(db, row[0])
+    return new_item_within(db, low, high) if row is None else present_id(db, row[0])
 
 
 def _further(item: Item) -> list[bytes]:

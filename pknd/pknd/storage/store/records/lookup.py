@@ -12,8 +12,8 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.audience_changes import earlier_items, notice_of
 from pknd.storage.store.records.links import LINKING
-from pknd.storage.store.records.moves import earlier_items, notice_of
 from pknd.storage.store.rows import select_found
 
 MOST_OF_SHORT = 4

@@ -13,7 +13,7 @@ from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.sums import held_of
 
-_PAGES_AT_ONCE = 4096
+_DATABASE_PAGES_AT_ONCE = 4096
 BEYOND_HORIZON = 4
 """The distance assigned to strangers."""
 
@@ -151,6 +151,6 @@ def lift_floors(
     return bool(lifted)
 
 
-def give_pages_back(db: sqlite3.Connection, most: int = _PAGES_AT_ONCE) -> None:
+def release_database_pages(db: sqlite3.Connection, most: int = _DATABASE_PAGES_AT_ONCE) -> None:
     """Shrink the database file by up to `most` free pages."""
     db.execute(f"PRAGMA incremental_vacuum({int(most)})").fetchall()

@@ -21,11 +21,11 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import add_document, remove_document
+from pknd.storage.store.records.audience_changes import MAY_BE_NOTICE, hand_over_files, is_notice
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, get_row
-from pknd.storage.store.records.moves import MAY_BE_NOTICE, hand_over_files, is_notice
 from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import refresh_place
-from pknd.storage.store.sources.web_pages import reindex_pages
+from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 PUBLIC_SCOPE = b""
 _PAGE = "page"
@@ -94,7 +94,7 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
     held = {author for (author,) in db.execute("SELECT author FROM near")}
     db.executemany("DELETE FROM near WHERE author = ?", [(author,) for author in held - wanted])
     db.executemany("INSERT INTO near (author) VALUES (?)", [(author,) for author in wanted - held])
-    reindex_pages(db, wanted ^ held)
+    reindex_web_pages(db, wanted ^ held)
     pages = {
         item
         for author in wanted ^ held

@@ -14,11 +14,11 @@ from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.index.doubted_authors import is_doubted
 
 
-def put_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
+def put_web_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
     db.execute("INSERT OR REPLACE INTO web_page (item, text) VALUES (?, ?)", (item, text))
 
 
-def page_text(db: sqlite3.Connection, record: Record) -> str | None:
+def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
     """Read the text of a bookmark's page, if this machine fetched it."""
     if not has_page(record):
         return None
@@ -26,19 +26,19 @@ def page_text(db: sqlite3.Connection, record: Record) -> str | None:
     return None if row is None else str(row[0])
 
 
-def counted_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
+def counted_web_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
     """Return the stems of a bookmark's page that count here: those of its text, or the claim of an author
     within the horizon or in a circle."""
     if not has_page(record):
         return None
-    if isinstance(record.body, Item) and (text := page_text(db, record)) is not None:
+    if isinstance(record.body, Item) and (text := web_page_text(db, record)) is not None:
         return text_stems(record.body, text)
     is_near = db.execute("SELECT 1 FROM near WHERE author = ?", (record.author,)).fetchone() is not None
     in_circle = name_in(record.audience or "") is not None
     return page_words(record) if (is_near or in_circle) and not is_doubted(db, record.author) else None
 
 
-def reindex_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
+def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
     """Let the background reader index the bookmarks of authors who entered or left the horizon."""
     for author in authors:
         rows = db.execute(

@@ -42,7 +42,7 @@ from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import Exported, chosen, described
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
-from pknd.transfer.exporting.site.pages import Attachment, Entry, Pages
+from pknd.transfer.exporting.site.web_pages import Attachment, Entry, WebPages
 
 FEED = "feed.xml"
 FEED_ENTRIES = 50
@@ -83,7 +83,7 @@ class SiteExport:
         folder = await asyncio.to_thread(
             _site_folder, self._request.path, LastCopies(self._env, self._view, public=True)
         )
-        pages = await asyncio.to_thread(self._env.store.read_now, partial(self._choose, folder))
+        web_pages = await asyncio.to_thread(self._env.store.read_now, partial(self._choose, folder))
         async for progress in self._absent.fetch([one for one, _ in self._items.values()]):
             yield progress
         renderer = Renderer(seconds=_RENDER_SECONDS)
@@ -95,14 +95,14 @@ class SiteExport:
             try:
                 for done, (cid, entry) in enumerate(self._entries.items(), 1):
                     text = await Embeds(load).gather(await load(cid_text(cid)))
-                    await asyncio.to_thread(self._write_page, cid, text, folder, pages)
+                    await asyncio.to_thread(self._write_web_page, cid, text, folder, web_pages)
                     yield Progress(done, len(self._entries), entry.title)
             finally:
                 await renderer.close()
-            await asyncio.to_thread(self._write_lists, folder, pages)
+            await asyncio.to_thread(self._write_lists, folder, web_pages)
         yield folder.summary(len(self._entries), self._absent.missing.values())
 
-    def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> Pages:
+    def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> WebPages:
         sources = {source.item: source for source in all_sources(db)}
         dates, links = {}, {}
         for held in chosen(db, self._request, self._view, now=self._env.now(), audience=PUBLIC):
@@ -122,7 +122,7 @@ class SiteExport:
             for held in linking_by_name(db, cid, most=len(self._entries)):
                 if (source := held.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
-        return Pages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
+        return WebPages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
 
     def _entry(self, one: Exported, item: Item, date: int) -> Entry:
         file = None
@@ -168,7 +168,7 @@ class SiteExport:
             item, one.title, html, await self._env.store.read(partial(self._links, one=one, text=written))
         )
 
-    def _write_page(self, cid: Cid, whole: Text, folder: ExportFolder, pages: Pages) -> None:
+    def _write_web_page(self, cid: Cid, whole: Text, folder: ExportFolder, web_pages: WebPages) -> None:
         (one, item), entry = self._items[cid], self._entries[cid]
         html, text = whole.html, assembled(whole, partial(self._linked, top="../"))
         seen = visible_text(text)
@@ -176,10 +176,10 @@ class SiteExport:
         if html and one.is_markdown and item.page_sketch is None:
             # Earlier programs signed Markdown source as the excerpt.
             entry.excerpt = excerpt_of(seen, entry.title)
-        page = pages.item(entry, text, self._backlinks.get(cid, ()))
+        web_page = web_pages.item(entry, text, self._backlinks.get(cid, ()))
         # A page without its text must not replace one that has it.
         if not (one.row in self._absent.missing and folder.keep(entry.path)):
-            folder.write(entry.path, cid, page, time=self._env.now())
+            folder.write(entry.path, cid, web_page, time=self._env.now())
         if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
             file = entry.file
             self._feed.append(
@@ -244,12 +244,12 @@ class SiteExport:
             return None
         return f"data:{_SVG};base64,{b64encode(data).decode()}"
 
-    def _write_lists(self, folder: ExportFolder, pages: Pages) -> None:
+    def _write_lists(self, folder: ExportFolder, web_pages: WebPages) -> None:
         view, base, now = self._view, self._base, self._env.now()
         author = view.names.get(view.me, "")
         feed = AtomFeed(base or did_key(view.me), self._title, author, self._feed, base and base + FEED, base)
         folder.write(FEED, None, atom_text(feed, now=now), time=now)
-        for path, content in pages.others():
+        for path, content in web_pages.others():
             folder.write(path, None, content, time=now)
 
 

@@ -19,7 +19,7 @@ async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Publis
     return await daemon.library.items.publish(PublishRequest(text=text, audience=audience, **more))
 
 
-async def move(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
+async def change_audience(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
     done = await daemon.library.readers.change(ref, ReadersRequest(audience, confirmed=True, **more))
     assert done.published is not None
     return done.published

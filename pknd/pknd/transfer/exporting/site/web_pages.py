@@ -15,7 +15,7 @@ from pknd.formats.html.texts import text_style
 from pknd.transfer.exporting.atom import timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
 
-PER_PAGE = 100
+ENTRIES_PER_LIST = 100
 
 
 @value_class
@@ -44,7 +44,7 @@ class Entry:
     words: str = ""
 
 
-class Pages:
+class WebPages:
     """Templates for one site. Links are relative, so it works below any address and from the disk."""
 
     def __init__(self, title: str, entries: Sequence[Entry]) -> None:
@@ -66,15 +66,17 @@ class Pages:
         self._templates.filters.update(day=_day, size=amounts.size)
 
     def item(self, entry: Entry, text: str, backlinks: Sequence[Entry]) -> bytes:
-        return self._page("item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks)
+        return self._render(
+            "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks
+        )
 
     def others(self) -> Iterator[tuple[str, bytes]]:
         """Make the lists, the search and the style, each with its path."""
         yield from self._lists("index", "", self._entries)
         for tag, stem in self._tags.items():
             yield from self._lists(stem, f"#{tag}", self._by_tag[tag])
-        yield "tags/index.html", self._page("tags", "tags/", title="Tags", by_tag=self._by_tag)
-        yield "search.html", self._page("search", "", title="Search")
+        yield "tags/index.html", self._render("tags", "tags/", title="Tags", by_tag=self._by_tag)
+        yield "search.html", self._render("search", "", title="Search")
         # A script, since a page on the disk may not fetch a file of JSON.
         rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]
         yield SEARCH_INDEX, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
@@ -83,13 +85,13 @@ class Pages:
         yield "style.css", (static / "style.css").read_bytes() + text_style()
 
     def _lists(self, stem: str, title: str, entries: Sequence[Entry]) -> Iterator[tuple[str, bytes]]:
-        parts = [entries[at : at + PER_PAGE] for at in range(0, len(entries) or 1, PER_PAGE)]
+        parts = [entries[at : at + ENTRIES_PER_LIST] for at in range(0, len(entries) or 1, ENTRIES_PER_LIST)]
         paths = ["", f"{stem}.html", *(f"{stem}.{number}.html" for number in range(2, len(parts) + 1)), ""]
         for at, part in enumerate(parts):
             newer, path, older = paths[at : at + 3]
-            yield path, self._page("list", path, title=title, entries=part, newer=newer, older=older)
+            yield path, self._render("list", path, title=title, entries=part, newer=newer, older=older)
 
-    def _page(self, template: str, path: str, **values: object) -> bytes:
+    def _render(self, template: str, path: str, **values: object) -> bytes:
         text = self._templates.get_template(f"{template}.html").render(top="../" * path.count("/"), **values)
         return text.encode("utf-8", "replace")
 

@@ -11,17 +11,17 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.audience_changes import MOVED, has_head, later_items
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
 from pknd.storage.store.records.lookup import OWNER, Held
-from pknd.storage.store.records.moves import MOVED, has_head, later_items
 from pknd.storage.store.records.places import is_marked_attached
 from pknd.storage.store.settings import get_setting
 from pknd.storage.store.social.own_settings import shares_state
 
 
-def is_lost_move(db: sqlite3.Connection, record: Record) -> bool:
+def is_lost_audience_change(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a retraction must wait until its item is private again."""
-    if not _ends_a_move(record) or record.author != get_setting(db, OWNER):
+    if not _ends_audience_change(record) or record.author != get_setting(db, OWNER):
         return False
     rollback = last_rollback(db)
     # One of several machines usually gets the retraction first, and the private item later.
@@ -37,10 +37,12 @@ def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[Held]:
     """List the retractions that wait. Those of attachments are last, since these move with their notes."""
     found = [
-        one for one in withheld_of(db, me) if _ends_a_move(one.record) and not is_withheld(db, one.record)
+        one
+        for one in withheld_of(db, me)
+        if _ends_audience_change(one.record) and not is_withheld(db, one.record)
     ]
     return sorted(found, key=lambda one: is_marked_attached(db, one.record.item_id))
 
 
-def _ends_a_move(record: Record) -> bool:
+def _ends_audience_change(record: Record) -> bool:
     return isinstance(record.body, Retraction) and record.extra.get(MOVED) is True

@@ -8,11 +8,11 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
+from tests.support.audience_changes import PICTURE, change_audience, imported, lists, write
 from tests.support.authoring import friends, reaches, reads, refused, seen
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, join, meet
-from tests.support.moves import PICTURE, imported, lists, move, write
 
 
 async def test_links_and_files_outlast_a_wrong_clock_and_a_restore(tmp_path: Path) -> None:
@@ -22,10 +22,13 @@ async def test_links_and_files_outlast_a_wrong_clock_and_a_restore(tmp_path: Pat
         index = await write(ann, "# Index\n\n[[A]] [[B]] [[Later]]", "private")
         anna.offset = 365 * 86_400_000
         later = await write(ann, "# Later", "private")
-        await move(ann, "B", "public")
+        await change_audience(ann, "B", "public")
         anna.offset = 0
         await ann.library.items.edit(later.id, EditRequest(title="Renamed"))
-        new = [await move(ann, *one) for one in (("A", "public"), ("B", "private"), ("Renamed", "trusted"))]
+        new = [
+            await change_audience(ann, *one)
+            for one in (("A", "public"), ("B", "private"), ("Renamed", "trusted"))
+        ]
         await back_up(anna)
     go_back(anna)
     async with anna.running() as ann:
@@ -49,7 +52,7 @@ async def test_a_machine_that_was_away_keeps_its_files(tmp_path: Path) -> None:
             for one in (*names, "Index"):
                 await seen(other, one)
     async with laptop.running() as other:
-        new = [await move(other, one, "trusted") for one in names]
+        new = [await change_audience(other, one, "trusted") for one in names]
         async with anna.running() as ann:
             await meet(laptop, anna)
             await lists(ann, "Index:private", *(f"{one}:trusted" for one in names))
@@ -69,8 +72,8 @@ async def test_a_removed_member_gets_no_later_page_and_takes_none_away(tmp_path:
         await reaches(ann, his := await write(ben, "# His", "team"))
         await ann.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
         await until("the removal", lambda: not ben.social.people.view.circles)
-        shared = await move(ann, draft.id, "team")
-        await reaches(ann, await move(ben, his.id, "trusted"))
+        shared = await change_audience(ann, draft.id, "team")
+        await reaches(ann, await change_audience(ben, his.id, "trusted"))
         await reaches(ben, await write(ann, "# Last", "trusted"))
         assert list((await seen(ann, index.id)).targets.values()) == [shared.item, his.item]
         await refused(seen(ben, draft.id), "no-such-item")
@@ -82,7 +85,7 @@ async def test_a_followed_file_goes_on_with_its_picture_and_earlier_edits(tmp_pa
         await imported(ann, notes, "private", one_md=text, two_md="# Two\n\n![](both.svg)", both_svg=PICTURE)
         assert [one async for one in ann.transfer.folders.follow(FollowRequest(str(notes), "private", 0.05))]
         await ann.library.items.edit("One", EditRequest(text=text.replace("First", "Edited")))
-        await reaches(ben, one := await move(ann, "One", "trusted", kind=Kind.PAGE))
+        await reaches(ben, one := await change_audience(ann, "One", "trusted", kind=Kind.PAGE))
         (notes / "both.svg").write_text(PICTURE + "  ", "utf-8")
 
         async def picture() -> list[int | None]:
@@ -92,7 +95,7 @@ async def test_a_followed_file_goes_on_with_its_picture_and_earlier_edits(tmp_pa
         for word in ("Changed", "Again"):
             (notes / "one.md").write_text(text.replace("Last", word), "utf-8")
             await reads(ben, one.item, text.replace("First", "Edited").replace("Last", word))
-        await move(ann, "One", "private")
+        await change_audience(ann, "One", "private")
         (notes / "one.md").write_text(text, "utf-8", newline="\n")
         await reads(ann, one.item, text)
         await lists(ben)

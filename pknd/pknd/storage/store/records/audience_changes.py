@@ -23,7 +23,7 @@ def is_notice(record: Record) -> bool:
     return record.is_item and record.item is not None and record.extra.get(MOVED) is True
 
 
-def index_moves(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
+def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
     """Note the earlier items that some versions name, each with its row."""
     if rows := [(old, row) for row, item in items for old in item.was]:
         insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, then="ON CONFLICT DO NOTHING")
@@ -31,24 +31,24 @@ def index_moves(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
             hand_over_files(db, old)
 
 
-def moved_to(db: sqlite3.Connection, old: Cid) -> Cid | None:
+def new_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
     """Find the item that an id means now. An item with a current version stays where it is."""
     found = later_items(db, old)
     return found[0] if found and not has_head(db, old) else None
 
 
 def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
-    return moved_to(db, item) or item
+    return new_item_of(db, item) or item
 
 
-def moved_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
+def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
     """Find where the one item in a range of ids has moved. A retracted version stands for its item."""
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
         (low, high),
     )
-    found = {new for (old,) in rows.fetchall() if (new := moved_to(db, old))}
+    found = {new for (old,) in rows.fetchall() if (new := new_item_of(db, old))}
     return found.pop() if len(found) == 1 else None
 
 
@@ -75,7 +75,7 @@ def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
         "SELECT DISTINCT old FROM record CROSS JOIN moved ON moved.record = record.rowid WHERE item = ?",
         (item,),
     )
-    return [old for (old,) in rows.fetchall() if moved_to(db, old) == item]
+    return [old for (old,) in rows.fetchall() if new_item_of(db, old) == item]
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:
@@ -94,7 +94,7 @@ def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
     """Let the files of a moved item update the new one, whichever of the user's machines moved it."""
-    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := moved_to(db, old)):
+    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := new_item_of(db, old)):
         db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sqlite_utils import Database
 
 
-def circle_links(db: Database) -> None:
+def circle_invitations(db: Database) -> None:
     """Remember the circle of a link, and who has joined or left a circle."""
     # circle: the audience of an own link. basis: a digest of the removals and restores before it.
     db.execute("ALTER TABLE invitation ADD COLUMN circle TEXT")

@@ -7,11 +7,11 @@ from sqlite_utils import Database
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
 from pknd.storage.store.index.index import remove_document
-from pknd.storage.store.records.moves import MAY_BE_NOTICE, index_moves, is_notice
+from pknd.storage.store.records.audience_changes import MAY_BE_NOTICE, index_audience_changes, is_notice
 from pknd.storage.store.records.owners import owner_of
 
 
-def moves(db: Database) -> None:
+def audience_changes(db: Database) -> None:
     """Index the records that newer peers sent while this program did not know their fields."""
     db.execute(
         "CREATE TABLE moved (old BLOB, record INTEGER REFERENCES record(rowid) ON DELETE CASCADE,"
@@ -27,4 +27,4 @@ def moves(db: Database) -> None:
     # Search for the CBOR encoding of the field name.
     for row, block in db.execute("SELECT rowid, block FROM record WHERE instr(block, ?)", (b"\x63was",)):
         if isinstance(item := decode_record(block).body, Item):
-            index_moves(db.conn, [(row, item)])
+            index_audience_changes(db.conn, [(row, item)])

@@ -27,10 +27,10 @@ from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
 from pknd.storage.store.records.lookup import get
+from tests.support.audience_changes import PICTURE, change_audience, imported, lists, write
 from tests.support.authoring import friends, reaches, refused, seen
 from tests.support.inside import Inside, until, until_so
 from tests.support.machines import another_machine, join, meet
-from tests.support.moves import PICTURE, imported, lists, move, write
 from tests.support.page import Browser, anna, browser
 from tests.support.people import Person
 from tests.support.sharing import key
@@ -69,24 +69,24 @@ async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> 
     await refused(ann.library.readers.change(draft.id, ReadersRequest("trusted")), "widens")
     plan = await ann.library.readers.change(draft.id, ReadersRequest("trusted", dry_run=True))
     assert "1 old version and 1 comment will stay behind, for you alone as before" in plan.plan
-    shared = await move(ann, draft.id, "trusted")
+    shared = await change_audience(ann, draft.id, "trusted")
     await reaches(ben, shared)
     await lists(ann, "Plan:trusted")
     theirs, own = await seen(ben, draft.id), await seen(ann, draft.id[7:17])
     assert theirs.item == own.item == shared.item and "qq" not in (theirs.text or "")
     assert (theirs.versions, theirs.comments, theirs.earlier) == (1, (), ()) and own.hidden_comments
     assert [one.text for one in (await seen(ann, own.earlier[0])).comments] == ["qqdoubt"]
-    await refused(move(ben, shared.id, "public"), "not-yours")
+    await refused(change_audience(ben, shared.id, "public"), "not-yours")
 
     index = await write(ben, f"# Index\n\n[it](pkn:{shared.id})", "private")
-    public = await move(ann, draft.id, "public")
+    public = await change_audience(ann, draft.id, "public")
     await lists(ben, "Index:private", "Plan:public")
     assert list((await seen(ben, index.id)).targets.values()) == [public.item]
     assert [one.title for one in (await seen(ben, public.id)).backlinks] == ["Index"]
 
     await ann.library.remarks.comment(public.id, CommentRequest("Too early"))
     await refused(ann.library.readers.change(draft.id, ReadersRequest("private")), "unconfirmed")
-    back = await move(ann, draft.id, "private")
+    back = await change_audience(ann, draft.id, "private")
     await lists(ben, "Index:private")
     assert {(await seen(ann, one.id)).item for one in (draft, shared, public)} == {back.item}
     kept = [(await seen(ann, one.id)).text or "" for one in (await seen(ann, back.id)).backlinks]
@@ -110,18 +110,18 @@ async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: P
         own_svg=PICTURE,
         both_svg=PICTURE + " ",
     )
-    one = await move(ann, "One", "trusted")
+    one = await change_audience(ann, "One", "trusted")
     await lists(ben, "One:trusted", "own.svg:trusted", "both.svg:trusted")
     again = await imported(ann, folder, None)
     assert (again.imported, again.linked, again.left) == (0, 0, ())
     await imported(ann, folder, None, one_md=text + "\nMore.")
     await reaches(ben, replace(one, id=(await seen(ann, one.id)).id))
     assert set((await seen(ben, one.id)).targets) == {"own.svg", "both.svg"}
-    await move(ann, "Two", "trusted")
+    await change_audience(ann, "Two", "trusted")
     await lists(ben, "One:trusted", "Two:trusted", "own.svg:trusted", "both.svg:trusted")
     await catches_up(ben, ann)
     assert "two.md" in (await seen(ben, one.id)).targets
-    await move(ann, "One", "private")
+    await change_audience(ann, "One", "private")
     await lists(ben, "Two:trusted", "both.svg:trusted")
     assert (await imported(ann, folder, None, one_md=text + "\nLast.")).by_audience == {"private": 1}
     assert "Last." in ((await seen(ann, one.id)).text or "")
@@ -180,8 +180,8 @@ async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path)
         await reaches(ben, page)
         await until("the circle", lambda: bool(ben.social.people.view.circles))
         await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text="# Rules\n\nTwo.")))
-        await move(ann, note.id, "qqblue", kind=Kind.PAGE)
-        await move(ann, page.id, "qqblue")
+        await change_audience(ann, note.id, "qqblue", kind=Kind.PAGE)
+        await change_audience(ann, page.id, "qqblue")
         await lists(cleo, "Tip:qqblue", "Rules:qqblue")
         await lists(ben, "Budget:qqred", "Rules:qqred")
         assert "Two." in ((await seen(cleo, "Rules")).text or "")
@@ -198,8 +198,8 @@ async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_pat
     async with laptop.running() as other:
         await meet(laptop, anna)
         for had, now in (("private", "public"), ("public", "private")):
-            await reaches(other, await move(ann, "A", had))
-            await move(other, "A", now)
+            await reaches(other, await change_audience(ann, "A", had))
+            await change_audience(other, "A", now)
             await lists(ann, f"A:{now}", *(["History of A:private"] if now == "private" else []))
             done = await imported(ann, tmp_path / "notes", None, a_md=f"# A\n\nFor {now}.")
             assert (done.by_audience, (await seen(ann, "A")).versions) == ({now: 1}, 2)
@@ -234,10 +234,10 @@ async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retr
             cleo = did_key(Person("Cleo").author)
             await ann.social.people.trust(cleo, petname="Cleo")
             await ann.social.people.untrust(cleo)
-            await move(ann, old.id, "private")
+            await change_audience(ann, old.id, "private")
             await ann.library.items.retract(gone.id)
-            await move(ann, again.id, "private")
-            await reaches(ben, await move(ann, again.id, "public"))
+            await change_audience(ann, again.id, "private")
+            await reaches(ben, await change_audience(ann, again.id, "public"))
             await lists(ben, "Again:public")
         restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)
         async with anna.running() as ann:
@@ -270,7 +270,7 @@ async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, bro
 async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) -> None:
     ann = anna.daemon
     old = await write(ann, "# Plan", "private")
-    new = await move(ann, old.id, "trusted")
+    new = await change_audience(ann, old.id, "trusted")
     await ann.library.items.edit(new.id, EditRequest(text="# Plan\n\nMore."))
     assert (await ann.library.editing.drop_old(old.id)).versions == 1
     assert (await seen(ann, old.id)).versions == 2
@@ -283,11 +283,11 @@ async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_pa
     ann = anna.daemon
     (file := tmp_path / "team.kdbx").write_bytes(bytes.fromhex("03d9a29a67fb4bb5") + bytes(100))
     keys = await ann.library.items.publish(PublishRequest(path=str(file), audience="private"))
-    await refused(move(ann, keys.id, "public"), "confidential")
+    await refused(change_audience(ann, keys.id, "public"), "confidential")
     diary = await write(ann, "# Diary", "private")
     await write(ann, "# Plan\n\n[[Diary]]", "public")
     for audience in ("trusted", "public"):
-        new = await move(ann, "Plan", audience)
+        new = await change_audience(ann, "Plan", audience)
         held = await anna.env.store.read(partial(get, cid=parse_cid(new.id)))
         assert held is not None and bytes(short_id(parse_cid(diary.id))) not in held.record.block
         assert (await seen(ann, new.id)).targets == {"[[Diary]]": diary.item}
