@@ -10,6 +10,10 @@ edited, a question, and a retracted note.
 `homes/schema-20.tar.gz` has the same two people and three imported notes, one of them private. Their circle
 `choir` has a page of Anna's, with an edit and a comment of Bruno's.
 
+`homes/schema-33.tar.gz` was written by release 0.3.0. Anna and Bruno are the admins of the team `aero`,
+whose wiki `assert_whole_wiki` describes. Chiara was removed, and Dario left. `link.txt` is an open invitation
+link to the team. `homes/schema-33.backup` is Anna's backup of the same moment.
+
 The keys of all of them belong to nobody.
 """
 
@@ -21,11 +25,31 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from PIL import Image
 
+from pkn_protocol.control.invitations import JoinRequest
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import HOMES, anna_and_bruno
+from tests.support.inside import Inside
+from tests.support.machines import meet, until_read
 
 AUTHOR = "did:key:z6MkeoJgSxh4ptZePDXaLJj266R1j9Avj2znQGBv2mW4QsAG"
+TEAM_WRITTEN_MS = 1_798_266_480_000
+PRIVATE_BUDGET = "bafyreidzontg7nthf6rkw7lucrkqxbfj3hn2lxxlbwapjknsn4enxknmzy"
+TREE = """\
+├─ Handbook (front page)  hgvctwtniy
+├─ hr/ (1)
+│  └─ travel/ (1)
+│     └─ Expenses  c4gt5efouq
+├─ lab/ (2)
+│  ├─ Glue  carypgxuoe
+│  └─ Wind tunnel  fq5izbtjl3
+├─ Budget  e5vkoh7hbh
+├─ Fax (archived)  e2einln75r
+├─ Paint  evvprgeqbh
+├─ Rota  gj44sppa4r
+└─ Wifi  ecpclnc635
+"""
 
 
 @pytest.fixture
@@ -93,6 +117,103 @@ def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> N
         bruno.connect(anna)
         bruno.publish("The concert is in the orangery.", "--to", "choir")
         wait_for("the new note to reach the circle", lambda: anna.titles("orangery") != [])
+
+
+def assert_whole_wiki(node: Node) -> None:
+    """Check all that a member sees of the team of release 0.3.0."""
+
+    def show(item: str):
+        return node.pkn("show", item, "--local")
+
+    def name(written) -> str:
+        return node.name if written["own"] else str(written["author_name"])
+
+    def history(item: str) -> list[tuple[str, str]]:
+        versions = node.pkn("history", item)["versions"]
+        return [(name(one), node.run("get", one["ref"]).stdout) for one in reversed(versions)]
+
+    assert node.pkn("verify")["bad"] == []
+    team = node.pkn("circle", "show", "aero")
+    assert [one["admin"] for one in (team["owner"], *team["members"])] == [True, True]
+    assert [one["name"] for one in team["leavers"]] == ["Dario"]
+    assert node.run("list", "--tree", "--circle", "aero").stdout == TREE
+
+    front, expenses, tunnel = show("Handbook"), show("Expenses"), show("Wind tunnel")
+    assert front["targets"] == {"[[Expenses]]": expenses["item"], "lab/tunnel.md": tunnel["item"]}
+    assert front["missing_links"] == ["[[Parking]]"]
+    assert sorted(one["title"] for one in expenses["backlinks"]) == ["Glue", "Handbook"]
+
+    assert [(who, "25 euros" in text, "two weeks" in text) for who, text in history("Expenses")] == [
+        ("Anna", False, False),
+        ("Bruno", True, False),
+        ("Anna", True, True),
+    ]
+    assert (expenses["kind"], expenses["tags"]) == ("page", ["money"])
+    question, reply = expenses["comments"][:2]
+    assert (name(question), question["text"]) == ("Bruno", "@Anna does this cover taxis?")
+    assert (name(reply), reply["text"], reply["reply_to"]) == ("Anna", "Only at night.", question["id"])
+    assert [name(one) for one in expenses["verdicts"]] == ["Bruno"]
+    assert node.titles("taxis") == node.titles("receipts") == ["Expenses"]
+
+    # Both were edited twice at once. The edits of the tunnel fit together, and those of the rota conflict.
+    assert "opens at ten" in tunnel["text"] and "Vacuum the floor" in tunnel["text"]
+    assert "2 current versions" in node.run("show", "Rota").stdout
+    days = sorted((who, text.split()[-1]) for who, text in history("Rota"))
+    assert days == [("Anna", "Monday."), ("Anna", "Tuesday."), ("Bruno", "Friday.")]
+
+    plan = node.home.with_suffix(".png")
+    node.pkn("get", tunnel["targets"]["plan.png"], "-o", str(plan))
+    with Image.open(plan) as picture:
+        assert picture.getcolors() == [(24 * 16, (0, 128, 128))]
+
+    wifi = node.run("show", "Wifi").stdout
+    assert "waiting for the author" in wifi and "+The password is on the fridge." in wifi
+    assert [text.split()[-1] for _, text in history("Fax (archived)")[:2]] == ["cellar.", "attic."]
+    for title, author, words in (("Glue", "Chiara", "Use epoxy"), ("Paint", "Dario", "varnish dries")):
+        shown = node.run("show", title).stdout
+        assert f"{author} · formerly in aero" in shown and words in shown
+
+    # The budget began as a private note of Anna's, and its first version stays hers.
+    assert history("Budget") == [("Anna", "# Budget\n\nWe can spend seven thousand.\n")]
+    if node.name == "Anna":
+        assert node.pkn("show", PRIVATE_BUDGET)["item"] == show("Budget")["item"]
+        assert "first guess" in history(show("Budget")["earlier"][0])[0][1]
+        assert node.titles("hedgehog") == ["Diary"]
+    else:
+        assert node.titles("hedgehog") == node.titles("guess") == []
+
+
+def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
+    anna, bruno = anna_and_bruno(tmp_path, 33)
+    with running(anna, bruno):
+        assert_whole_wiki(anna)
+        assert_whole_wiki(bruno)
+        assert "Bruno mentioned you in Expenses" in anna.run("news").stdout
+        bruno.connect(anna)
+        anna.pkn("merge", anna.pkn("show", "Wifi")["comments"][0]["id"])
+        bruno.pkn("edit", "Glue", "-", text="# Glue\n\nUse resin.\n")
+        wait_for(
+            "the accepted suggestion", lambda: "The password" in (bruno.pkn("show", "Wifi")["text"] or "")
+        )
+        wait_for("the edit of a leaver's page", lambda: anna.titles("resin", "--local") == ["Glue"])
+
+
+def test_a_backup_of_schema_33_restores_the_wiki(tmp_path: Path) -> None:
+    anna = Node("Anna", tmp_path)
+    anna.pkn("restore", str(HOMES / "schema-33.backup"), "--yes", text="kale and leek")
+    with running(anna):
+        assert_whole_wiki(anna)
+
+
+async def test_an_invitation_link_of_schema_33_admits_a_guest_at_the_other_admin(tmp_path: Path) -> None:
+    anna_and_bruno(tmp_path, 33)
+    bruno, emma = Inside("Bruno", tmp_path), Inside("Emma", tmp_path)
+    # The link works for a week.
+    bruno.offset = emma.offset = TEAM_WRITTEN_MS - emma.now()
+    async with bruno.running(), emma.running() as guest:
+        await meet(emma, bruno)
+        await guest.network.joins.join(JoinRequest((tmp_path / "link.txt").read_text().strip()))
+        await until_read(emma, "Glue")
 
 
 def test_a_home_that_waits_for_its_update_is_backed_up_with_its_large_files(
