@@ -20,6 +20,7 @@ from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
+from tests.support import settling
 from tests.support.forking import Forks
 from tests.windows import wine
 
@@ -103,10 +104,8 @@ def _lacks(what: str) -> str | None:
     raise ValueError(f"a test needs {what!r}, which tests/conftest.py does not know")
 
 
-if sys.platform == "win32":
-
-    def pytest_asyncio_loop_factories() -> dict[str, object]:
-        return {"selector": system.new_event_loop}
+def pytest_asyncio_loop_factories() -> dict[str, object]:
+    return {"settling": settling.SettlingLoop}
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -119,6 +118,7 @@ def pytest_configure(config: pytest.Config) -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
+    settling.install()
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
 
@@ -137,6 +137,12 @@ def _forked_processes() -> Iterator[None]:
         return
     with closing(Forks()) as Forks.current:
         yield
+
+
+def pytest_runtest_logfinish() -> None:
+    # Not imported above: most tests need no daemon.
+    if nodes := sys.modules.get("tests.support.inside_node"):
+        nodes.Background.end_if_unused()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

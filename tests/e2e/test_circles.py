@@ -8,17 +8,13 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
-from tests.support.inside import Inside, until
-from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.inside import Inside
+from tests.support.links import Tap, dial, on_disk
+from tests.support.settling import settle
 from tests.support.sharing import comments, key
 from tests.support.titles import titles
 
 WORDS = (b"walnut", b"zinnia", b"Ledger", b"Cellar", b"garden", b"herbarium", b"juniper")
-
-
-async def until_held(title: str, *people: Inside) -> None:
-    for one in people:
-        await until(f"{title} at {one.name}'s", lambda one=one: title in titles(one))  # type: ignore[misc]
 
 
 async def test_all_members_write_and_read_while_the_owner_sleeps_and_nobody_else_learns_of_it(
@@ -42,21 +38,20 @@ async def test_all_members_write_and_read_while_the_owner_sleeps_and_nobody_else
                 await dial(one, other)
             for other in (a, b, c, d):
                 await dial(o, other)
-            await in_step(a, peers=4)
+            await settle()
             made = await a.social.circles.new("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
             assert len(made.members) == 4
             note = PublishRequest(text="# Ledger\n\nwalnut", tags=("herbarium",), audience="garden")
             await a.library.items.publish(note)
-            await until_held("Ledger", *members)
+            await settle()
+            assert all("Ledger" in titles(one) for one in members)
 
         cellar = await b.library.items.publish(PublishRequest(text="# Cellar\n\nzinnia", audience="garden"))
-        await until_held("Cellar", *members)
+        await settle()
+        assert all("Cellar" in titles(one) for one in members)
         await e.library.remarks.comment(cellar.id, CommentRequest("juniper beside it"))
-        for person in members:
-            await until(
-                f"the comment at {person.name}'s",
-                lambda person=person: "juniper beside it" in comments(person),  # type: ignore[misc]
-            )
+        await settle()
+        assert all("juniper beside it" in comments(one) for one in members)
         shown = await e.library.items.show(cellar.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert "zinnia" in shown.text

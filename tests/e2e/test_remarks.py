@@ -7,10 +7,13 @@ from typing import Any
 
 import pytest
 
-from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
+
+Three = tuple[InsideNode, InsideNode, InsideNode]
 
 
-def seen_by(node: Node, item: str) -> dict[str, Any]:
+def seen_by(node: InsideNode, item: str) -> dict[str, Any]:
     """What a person is shown of the remarks on an item, in words that are the same for everybody."""
     shown = node.pkn("show", item, "--local")
     texts = {comment["id"]: comment["text"] for comment in shown["comments"]}
@@ -26,34 +29,28 @@ def seen_by(node: Node, item: str) -> dict[str, Any]:
     }
 
 
-def wait_to_see(node: Node, item: str, expected: dict[str, Any]) -> None:
-    wait_for(f"{node.name} to see {expected}", lambda: seen_by(node, item) == expected)
-
-
 @pytest.fixture
-def three(tmp_path: Path) -> tuple[Node, Node, Node]:
-    return Node("Anna", tmp_path), Node("Bruno", tmp_path), Node("Chiara", tmp_path)
+def three(tmp_path: Path) -> Three:
+    return InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path), InsideNode("Chiara", tmp_path)
 
 
-def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: tuple[Node, Node, Node]) -> None:
+def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: Three) -> None:
     anna, bruno, chiara = three
     with running(*three):
         trust_each_other(*three)
         for one, other in ((bruno, anna), (chiara, anna), (chiara, bruno)):
             one.connect(other)
         question = anna.pkn("ask", "Why do golf balls have dimples?", "--to", "public")["id"]
-        wait_for(
-            "the question to come",
-            lambda: bruno.titles("dimples", "--local") == chiara.titles("dimples", "--local") != [],
-        )
+        settle()
+        assert bruno.titles("dimples", "--local") == chiara.titles("dimples", "--local") != []
         first = bruno.pkn("answer", question, "They look good.")["id"]
-        wait_for(
-            "the answer to come", lambda: all(seen_by(one, question)["comments"] for one in (anna, chiara))
-        )
+        settle()
+        assert all(seen_by(one, question)["comments"] for one in (anna, chiara))
         assert [line["reason"] for line in anna.pkn("news")["lines"]] == ["comment"]
         bruno.pkn("rate", question, "2")
         bruno.pkn("tag", question, "sport/golf", "air")
-        wait_for("the tags to come", lambda: seen_by(chiara, question)["tags"] != [])
+        settle()
+        assert seen_by(chiara, question)["tags"] != []
 
         chiara.stop()
         reply = anna.pkn("comment", question, "--reply", first, "Is that all?")["id"]
@@ -82,11 +79,13 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: tuple
             "tags": [(bruno.id, "sport/golf")],
             "shares": [(bruno.id, "Read the answer")],
         }
-        wait_to_see(anna, question, expected)
+        settle()
+        assert seen_by(anna, question) == expected
         chiara.start()
         chiara.connect(anna)
+        settle()
         for node in three:
-            wait_to_see(node, question, expected)
+            assert seen_by(node, question) == expected
             assert [one["title"] for one in node.pkn("list", "--tag", "sport")["items"]] != []
             assert node.pkn("list", "--tag", "air")["items"] == []
             assert node.pkn("tags")["tags"] == [{"tag": "sport/golf", "items": 1}]
@@ -100,33 +99,35 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: tuple
             "mean": 5.0,
             "tags": [],
         }
+        settle()
         for node in three:
-            wait_to_see(node, question, expected)
+            assert seen_by(node, question) == expected
         assert chiara.pkn("show", question)["comments"][0]["id"] == reply
-        wait_for("the words to be erased", lambda: chiara.files_with(b"close to the ball") == [])
+        assert chiara.files_with(b"close to the ball") == []
 
 
-def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Node, Node]) -> None:
+def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: Three) -> None:
     anna, bruno, chiara = three
     with running(*three):
         trust_each_other(anna, bruno)
         bruno.connect(anna)
         chiara.connect(anna)
         item = anna.publish("# Beehives\nWhere they stand.")
-        wait_for("the item to come", lambda: bruno.titles("beehives", "--local") != [])
+        settle()
+        assert bruno.titles("beehives", "--local") != []
         assert anna.pkn("comment", item, "Behind the quarry")["readers"] == 1
         anna.pkn("tag", item, "apiary")
         anna.pkn("rate", item, "5")
-        wait_for(
-            "the remarks to come", lambda: all(map(seen_by(bruno, item).get, ("comments", "tags", "ratings")))
-        )
+        settle()
+        assert all(map(seen_by(bruno, item).get, ("comments", "tags", "ratings")))
         assert [one["text"] for one in bruno.pkn("show", item)["comments"]] == ["Behind the quarry"]
         assert bruno.pkn("list", "--tag", "apiary")["items"] != []
 
         marker = anna.publish("# For all\nmarker", "--to", "public")
-        wait_for("the public item to come", lambda: chiara.titles("marker", "--local") != [])
+        settle()
+        assert chiara.titles("marker", "--local") != []
         assert chiara.files_with(b"quarry") == chiara.files_with(b"apiary") == []
-        wait_for("the public item to come to both", lambda: bruno.titles("marker", "--local") != [])
+        assert bruno.titles("marker", "--local") != []
         remarks = "SELECT id FROM record WHERE kind IN ('comment', 'rating', 'share') ORDER BY id"
         before = bruno.asked_of_disk(remarks)
         with pytest.raises(CommandFailed, match="only for its author's readers"):
@@ -140,13 +141,14 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: tuple[Node, Nod
             with pytest.raises(CommandFailed, match=why):
                 bruno.pkn(*words)
         anna.pkn("retract", marker, "--yes")
-        wait_for("the retraction to come", lambda: bruno.titles("marker") == [])
+        settle()
+        assert bruno.titles("marker") == []
         with pytest.raises(CommandFailed, match="was retracted"):
             bruno.pkn("comment", marker, "Too late")
         assert bruno.asked_of_disk(remarks) == before
 
 
-def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: tuple[Node, Node, Node]) -> None:
+def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: Three) -> None:
     anna, bruno, chiara = three
     with running(*three):
         anna.trust(chiara)
@@ -155,20 +157,23 @@ def test_a_shared_item_reaches_readers_who_do_not_know_its_author(three: tuple[N
         anna.connect(chiara)
         bruno.connect(anna)
         item = chiara.publish("# Lichens\nThey grow slowly.", "--to", "public")
-        wait_for("the item to come", lambda: anna.titles("lichens", "--local") != [])
+        settle()
+        assert anna.titles("lichens", "--local") != []
         assert bruno.pkn("list")["items"] == []
         anna.pkn("share", item, "--note", "Look closely")
-        wait_for("the item to come along", lambda: len(bruno.pkn("list")["items"]) == 1)
-        wait_for("the news", lambda: bruno.pkn("status")["news"] == 1)
+        settle()
+        assert len(bruno.pkn("list")["items"]) == 1
+        assert bruno.pkn("status")["news"] == 1
         [line] = bruno.pkn("news")["lines"]
         assert (line["reason"], line["item"]["title"]) == ("published", "Lichens")
         assert (line["shared"]["author"], line["shared"]["note"]) == (anna.id, "Look closely")
-        # Anna, who alone can give it, fetches it a moment after the summary.
-        wait_for("the text", lambda: "grow slowly" in (bruno.pkn("show", item)["text"] or ""))
+        assert "grow slowly" in (bruno.pkn("show", item)["text"] or "")
 
         bruno.stop()
         chiara.pkn("retract", item, "--yes")
-        wait_for("the retraction to come", lambda: anna.titles("lichens") == [])
+        settle()
+        assert anna.titles("lichens") == []
         bruno.start()
         bruno.connect(anna)
-        wait_for("the shared item to go as well", lambda: bruno.pkn("list")["items"] == [])
+        settle()
+        assert bruno.pkn("list")["items"] == []

@@ -10,9 +10,10 @@ import sqlite3
 import subprocess
 import sys
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import pkn_client
 from pkn_client.client import Client
@@ -40,93 +41,42 @@ class CommandFailed(AssertionError):
         self.stderr = done.stderr
 
 
-class Node:
-    """One person's daemon, run in the foreground so that its end is seen."""
+class AnyNode(ABC):
+    """One person's daemon and commands: a `Node` or an `InsideNode`."""
 
-    def __init__(self, name: str, folder: Path, *, mdns: bool = False, listen: str = "127.0.0.1:0") -> None:
+    def __init__(self, name: str, folder: Path, *, listen: str) -> None:
         self.name = name
         self.home = folder / name.lower()
-        self.mdns = mdns
         self.listen = listen
         self.environment = {**os.environ, "PKN_HOME": str(self.home), "NO_COLOR": "1", "COLUMNS": "100"}
-        self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
-        self.network_namespace: str | None = None
-        self.forks = Forks.current
-        self.command: tuple[str, ...] = (str(PKN),)
 
-    @property
-    def log_path(self) -> Path:
-        return self.home.with_suffix(".log")
+    @abstractmethod
+    def launch(self) -> None:
+        """Begin to start."""
 
-    def start(self) -> Node:
+    @abstractmethod
+    def stop(self) -> object:
+        """End the daemon in order, if it runs."""
+
+    @abstractmethod
+    def discard(self) -> None:
+        """End the daemon in the quickest way, if it runs."""
+
+    @abstractmethod
+    def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
+        """Run `pkn` to its end, with `text` as its standard input."""
+
+    def start(self) -> Self:
         self.launch()
         wait_for(f"{self.name} to answer", self.answers, seconds=START_SECONDS)
         return self
 
-    def launch(self) -> None:
-        """Begin to start."""
-        self.home.parent.mkdir(parents=True, exist_ok=True)
-        arguments = [
-            *("--home", str(self.home), "--name", self.name, "--listen", self.listen),
-            *(() if self.mdns else ("--no-mdns",)),
-            *("--log-level", "debug"),
-        ]
-        with self.log_path.open("ab") as log:
-            if self.forks is not None:
-                self.process = self.forks.daemon(arguments, self.environment, log, self.network_namespace)
-                return
-            prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
-            command = [*prefix, sys.executable, "-m", "pknd", *arguments]
-            if sys.platform == "win32":
-                self.process = system.start_apart(
-                    command, stderr=log, stdout=log, environment=self.environment
-                )
-            else:
-                self.process = subprocess.Popen(command, stderr=log, stdout=log, env=self.environment)
-
     def answers(self) -> bool:
-        if self.process is not None and self.process.poll() is not None:
-            raise AssertionError(f"{self.name} ended: {self.log_path.read_text()[-2000:]}")
         try:
             self.control.json(STATUS)
         except pkn_client.Error:
             return False
         return True
-
-    def stop(self) -> float:
-        """SIGTERM, and wait; the seconds that it took."""
-        if self.process is None:
-            return 0.0
-        began = time.monotonic()
-        with contextlib.suppress(ProcessLookupError):
-            if sys.platform == "win32":
-                self.run("down")
-            else:
-                self.process.send_signal(signal.SIGTERM)
-        self.process.wait(10)
-        self.process = None
-        return time.monotonic() - began
-
-    def kill(self) -> None:
-        """SIGKILL: no warning, no clean-up."""
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait(10)
-            self.process = None
-
-    def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-        if self.forks is not None:
-            return self.forks.command(words, self.environment, text, COMMAND_SECONDS)
-        return subprocess.run(
-            [*self.command, *words],
-            env=self.environment,
-            capture_output=True,
-            text=True,
-            input=text,
-            stdin=subprocess.DEVNULL if text is None else None,
-            timeout=COMMAND_SECONDS,
-            check=False,
-        )
 
     def pkn(self, *words: str, text: str | None = None) -> Any:
         """The JSON that a command prints.
@@ -152,7 +102,7 @@ class Node:
 
     @property
     def control(self) -> Client:
-        """The control API without a command, which costs a process."""
+        """The control API without a command."""
         return pkn_client.connect(self.home)
 
     @property
@@ -163,10 +113,10 @@ class Node:
     def address(self) -> str:
         return str(self.pkn("status")["listen"][0])
 
-    def connect(self, other: Node) -> None:
+    def connect(self, other: AnyNode) -> None:
         self.pkn("connect", other.address)
 
-    def trust(self, other: Node) -> None:
+    def trust(self, other: AnyNode) -> None:
         self.pkn("trust", other.id, other.name, "--yes")
 
     def online(self) -> int:
@@ -185,7 +135,7 @@ class Node:
         finally:
             db.close()
 
-    def is_remembered_by(self, friend: Node) -> bool:
+    def is_remembered_by(self, friend: AnyNode) -> bool:
         """Whether a friend holds what makes this person themselves, as it is now."""
         statement = "SELECT id FROM record WHERE kind = 'recovery' AND author = ?"
         author = parse_did_key(self.id)
@@ -197,28 +147,108 @@ class Node:
     def _reader(self) -> sqlite3.Connection:
         return sqlite3.connect(f"{(self.home / 'pkn.db').absolute().as_uri()}?mode=ro", uri=True)
 
+
+class Node(AnyNode):
+    """A daemon in a process of its own, for tests of kills, signals, namespaces, logs and other versions."""
+
+    def __init__(self, name: str, folder: Path, *, mdns: bool = False, listen: str = "127.0.0.1:0") -> None:
+        super().__init__(name, folder, listen=listen)
+        self.mdns = mdns
+        self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
+        self.network_namespace: str | None = None
+        self.forks = Forks.current
+        self.command: tuple[str, ...] = (str(PKN),)
+
+    @property
+    def log_path(self) -> Path:
+        return self.home.with_suffix(".log")
+
+    def launch(self) -> None:
+        self.home.parent.mkdir(parents=True, exist_ok=True)
+        arguments = [
+            *("--home", str(self.home), "--name", self.name, "--listen", self.listen),
+            *(() if self.mdns else ("--no-mdns",)),
+            *("--log-level", "debug"),
+        ]
+        with self.log_path.open("ab") as log:
+            if self.forks is not None:
+                self.process = self.forks.daemon(arguments, self.environment, log, self.network_namespace)
+                return
+            prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
+            command = [*prefix, sys.executable, "-m", "pknd", *arguments]
+            if sys.platform == "win32":
+                self.process = system.start_apart(
+                    command, stderr=log, stdout=log, environment=self.environment
+                )
+            else:
+                self.process = subprocess.Popen(command, stderr=log, stdout=log, env=self.environment)
+
+    def answers(self) -> bool:
+        if self.process is not None and self.process.poll() is not None:
+            raise AssertionError(f"{self.name} ended: {self.log_path.read_text()[-2000:]}")
+        return super().answers()
+
+    def stop(self) -> float:
+        """SIGTERM, and wait; the seconds that it took."""
+        if self.process is None:
+            return 0.0
+        began = time.monotonic()
+        with contextlib.suppress(ProcessLookupError):
+            if sys.platform == "win32":
+                self.run("down")
+            else:
+                self.process.send_signal(signal.SIGTERM)
+        self.process.wait(10)
+        self.process = None
+        return time.monotonic() - began
+
+    def kill(self) -> None:
+        """SIGKILL: no warning, no clean-up."""
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait(10)
+            self.process = None
+
+    def discard(self) -> None:
+        self.kill()
+
+    def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
+        if self.forks is not None:
+            return self.forks.command(words, self.environment, text, COMMAND_SECONDS)
+        return subprocess.run(
+            [*self.command, *words],
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            input=text,
+            stdin=subprocess.DEVNULL if text is None else None,
+            timeout=COMMAND_SECONDS,
+            check=False,
+        )
+
     def events(self, name: str) -> list[str]:
         """The lines of the log with an event."""
         return [line for line in self.log_path.read_text().splitlines() if f"event={name} " in line + " "]
 
 
 @contextlib.contextmanager
-def running(*nodes: Node) -> Iterator[None]:
+def running(*nodes: AnyNode) -> Iterator[None]:
     """Start daemons; whatever happens, end them."""
-    try:
+    with contextlib.ExitStack() as started:
         for node in nodes:
+            started.callback(node.discard)
             node.launch()
         for node in nodes:
             # They share the cores, so the first is ready hardly before the last.
             wait_for(f"{node.name} to answer", node.answers, seconds=START_SECONDS + 2 * len(nodes))
         yield
-    finally:
-        for node in nodes:
-            node.kill()
 
 
 def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_SECONDS) -> None:
-    """Ask until it is so, or fail at the deadline. An item that a command does not know may still arrive."""
+    """Ask until it is so, or fail at the deadline. An item that a command does not know may still arrive.
+
+    Only for a state midway, a real process or an event of the file system. Otherwise settle, then assert.
+    """
     deadline = time.monotonic() + seconds
     while True:
         unknown = None
@@ -234,7 +264,7 @@ def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_S
         time.sleep(0.01)
 
 
-def trust_each_other(*nodes: Node) -> None:
+def trust_each_other(*nodes: AnyNode) -> None:
     for one in nodes:
         for other in nodes:
             if one is not other:

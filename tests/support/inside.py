@@ -23,7 +23,7 @@ DEADLINE_SECONDS = 40.0
 
 
 class Inside:
-    """A daemon whose clock is the machine's plus `offset` milliseconds."""
+    """A daemon whose clock is the event loop's plus `offset` milliseconds."""
 
     def __init__(self, name: str, folder: Path) -> None:
         self.name = name
@@ -35,18 +35,21 @@ class Inside:
         self.daemon: Daemon
         self.env: Environment
         self.config: ConfigFile
+        self._loop = asyncio._get_running_loop()
 
     def now(self) -> int:
-        return int(time.time() * 1000) + self.offset
+        skipped: float = getattr(self._loop, "skipped", 0)
+        return int((time.time() + skipped) * 1000) + self.offset
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[Daemon]:
+        self._loop = loop = asyncio.get_running_loop()
         home = open_home(self.folder)
         settings = {**self.settings, "listen": self.listen, "mdns": "false"}
         self.config = config = ConfigFile(home.config, settings)
         keys, _ = open_keys(home.keys, random_bytes=os.urandom)
         store = Store.open(home.folder, checked_bytes=self.checked_bytes)
-        self.env = Environment(home.folder, store, keys, self.now, time.monotonic, os.urandom)
+        self.env = Environment(home.folder, store, keys, self.now, loop.time, os.urandom)
         stop = asyncio.Event()
         self.daemon = Daemon(self.env, config, home, stop)
         task = asyncio.create_task(self.daemon.run())
@@ -64,7 +67,10 @@ class Inside:
 
 
 async def until(what: str, happened: Callable[[], bool]) -> None:
-    """Let the loop turn until it is so, or fail at the deadline."""
+    """Let the loop turn until it is so, or fail at the deadline.
+
+    Only for a state midway, a real process or an event of the file system. Otherwise settle, then assert.
+    """
     deadline = time.monotonic() + DEADLINE_SECONDS
     while not happened():
         if time.monotonic() > deadline:
@@ -73,7 +79,10 @@ async def until(what: str, happened: Callable[[], bool]) -> None:
 
 
 async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: object) -> None:
-    """Ask until the answer is the expected one, or fail at the deadline and say what it was."""
+    """Ask until the answer is the expected one, or fail at the deadline and say what it was.
+
+    Only for a state midway, a real process or an event of the file system. Otherwise settle, then assert.
+    """
     deadline = time.monotonic() + DEADLINE_SECONDS
     while (answer := await _answer(asked)) != expected:
         if time.monotonic() > deadline:
