@@ -14,7 +14,7 @@ from typing import Any
 from pkn_cli.client import path_of
 from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest, TrustRequest
 from pkn_protocol.control.status import SET_SETTING, STATUS, SettingRequest
-from tests.support.harness import Node, wait_for
+from tests.support.harness import AnyNode, Node, wait_for
 
 _ROUTER = """
 flush ruleset
@@ -90,7 +90,7 @@ class Machine(Node):
     def set(self, key: str, value: str) -> None:
         self.control.json(SET_SETTING.of(key), SettingRequest(value=value))
 
-    def trust(self, other: Node) -> None:
+    def trust(self, other: AnyNode) -> None:
         status: Any = other.control.json(STATUS)
         self.control.json(TRUST.of(status["id"]), TrustRequest(petname=other.name))
 
