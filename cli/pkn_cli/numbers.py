@@ -82,7 +82,7 @@ def _remember(home: Path, kind: str, ids: Sequence[str]) -> bool:
 def _remove_old(folder: Path) -> None:
     for path in folder.iterdir():
         with suppress(FileNotFoundError):
-            if path.stat().st_mtime < time.time() - _KEPT_SECONDS:
+            if path.stat().st_mtime < time.time() - _KEPT_SECONDS:  # noqa: TID251
                 path.unlink()
 
 

@@ -24,7 +24,7 @@ def _moment(context: click.Context, parameter: click.Parameter, text: str | None
     from pkn_protocol.control.moments import moment_of
 
     try:
-        return moment_of(text, datetime.now())
+        return moment_of(text, datetime.now())  # noqa: TID251
     except ValueError as error:
         raise click.BadParameter(str(error), context, parameter) from None
 

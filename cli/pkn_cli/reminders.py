@@ -16,7 +16,7 @@ def is_due(home: Path, name: str) -> bool:
     """
     stamp = home / f".told-{name}"
     with suppress(OSError):
-        if 0 <= time.time() - stamp.stat().st_mtime < _WEEK_SECONDS:
+        if 0 <= time.time() - stamp.stat().st_mtime < _WEEK_SECONDS:  # noqa: TID251
             return False
     with suppress(OSError):
         stamp.touch(mode=0o600)

@@ -56,8 +56,8 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
     """
     service = None if options or words else installed(app.home)
     with _by_service(app.home, service) if service else _directly(app.home, options, words) as run:
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
+        deadline = time.monotonic() + START_SECONDS  # noqa: TID251
+        while time.monotonic() < deadline:  # noqa: TID251
             ended = run.poll()
             try:
                 status = app.client.json(STATUS)
@@ -173,9 +173,9 @@ def stop_daemon(app: App) -> int | None:
 
 def wait_for_end(pid: int) -> bool:
     """Wait until a process has ended. Return False if it still runs after `STOP_SECONDS`."""
-    deadline = time.monotonic() + STOP_SECONDS
+    deadline = time.monotonic() + STOP_SECONDS  # noqa: TID251
     while system.is_running(pid):
-        if time.monotonic() > deadline:
+        if time.monotonic() > deadline:  # noqa: TID251
             return False
         time.sleep(_PAUSE_SECONDS)
     return True

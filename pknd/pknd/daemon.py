@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
-import time
 from importlib.metadata import version
 
-from pknd.base import log
+from pknd.base import (
+    log,
+    machine,  # noqa: TID251 - an entry point
+)
 from pknd.base.log import LogHistory
 from pknd.base.tasks import kept_up
 from pknd.faces.control.server import serving
@@ -32,17 +34,13 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
         DomainError: the daemon cannot start.
     """
     # Keys are on disk before there is a database.
-    keys, _ = open_keys(home.keys, random_bytes=os.urandom, in_use=home.database.exists())
+    keys, _ = open_keys(home.keys, random_bytes=machine.random_bytes, in_use=home.database.exists())
     store = Store.open(home.folder)
-    env = Environment(home.folder, store, keys, _now, time.monotonic, os.urandom)
+    env = Environment(home.folder, store, keys, machine.now, machine.monotonic, machine.random_bytes)
     try:
         await Daemon(env, config, home, stop).run()
     finally:
         await store.close()
-
-
-def _now() -> int:
-    return int(time.time() * 1000)
 
 
 class Daemon:

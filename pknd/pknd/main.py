@@ -11,7 +11,6 @@ import os
 import signal
 import sys
 import threading
-import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from importlib.metadata import version
 
@@ -19,7 +18,10 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_system import system
 from pkn_system.home import home_folder
-from pknd.base import log
+from pknd.base import (
+    log,
+    machine,  # noqa: TID251 - an entry point
+)
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
@@ -112,19 +114,21 @@ def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
 
     in_use = home.database.exists()
     owner = owner_of(home.database) if in_use else None
-    recover_keys(home.keys, seed, random_bytes=os.urandom, in_use=in_use, owner=owner, new_key=new_key)
+    recover_keys(
+        home.keys, seed, random_bytes=machine.random_bytes, in_use=in_use, owner=owner, new_key=new_key
+    )
 
 
 def _read_invitation() -> Invitation:
     from pknd.network.devices.joining import device_invitation
 
-    return device_invitation(sys.stdin.read(_MOST_INPUT), now=time.time_ns() // 1_000_000)
+    return device_invitation(sys.stdin.read(_MOST_INPUT), now=machine.now())
 
 
 def _join(home: Home, invitation: Invitation) -> None:
     from pknd.network.devices.joining import DeviceJoin
 
-    _run_on_loop(DeviceJoin(home, invitation, time.time_ns() // 1_000_000, os.urandom).run())
+    _run_on_loop(DeviceJoin(home, invitation, machine.now(), machine.monotonic, machine.random_bytes).run())
 
 
 def load_daemon() -> Run:

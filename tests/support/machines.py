@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.items import PublishRequest
@@ -27,7 +28,7 @@ async def join(new: Inside, first: Inside, invitation: str | None = None) -> Non
             await first.daemon.network.device_invitations.invite_device(InviteDeviceRequest())
         ).invitation
     read = device_invitation(invitation, now=new.now())
-    await DeviceJoin(open_home(new.folder), read, new.now(), os.urandom).run()
+    await DeviceJoin(open_home(new.folder), read, new.now(), time.monotonic, os.urandom).run()
 
 
 def key(person: Inside) -> str:

@@ -133,7 +133,7 @@ def _tidy() -> None:
     """Delete copies that are older than a day."""
     for folder in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
         with suppress(OSError):
-            is_old = folder.lstat().st_mtime < time.time() - _KEPT_SECONDS
+            is_old = folder.lstat().st_mtime < time.time() - _KEPT_SECONDS  # noqa: TID251
             if is_old and not folder.is_symlink() and system.is_own(folder):
                 for copy in folder.iterdir():
                     copy.chmod(0o700)  # Windows deletes no read-only file

@@ -68,14 +68,14 @@ def repair(app: App, yes: bool) -> None:
 
 def _repair(app: App) -> JsonObject:
     """Stop the daemon and repair. A daemon that is just starting ends by itself when it meets the damage."""
-    deadline = time.monotonic() + _PATIENCE_SECONDS
+    deadline = time.monotonic() + _PATIENCE_SECONDS  # noqa: TID251
     while True:
         try:
             stop_daemon(app)
             with StatusLine("repairing the database", enabled=not app.json):
                 return repair_offline(app, "run")
         except Failure as failure:
-            if not (isinstance(failure, Starting) or failure.code == "busy") or time.monotonic() > deadline:
+            if not (isinstance(failure, Starting) or failure.code == "busy") or time.monotonic() > deadline:  # noqa: TID251
                 raise
             time.sleep(_PAUSE_SECONDS)
 

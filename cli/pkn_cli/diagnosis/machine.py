@@ -44,7 +44,7 @@ def keys(home: Path) -> Finding:
 def clock(home: Path) -> Finding:
     """Check that the clock has not gone back since the daemon last wrote."""
     written = max((path.stat().st_mtime for path in home.iterdir()), default=0)
-    now = time.time()
+    now = time.time()  # noqa: TID251
     if written > now + _CLOCK_SLACK_SECONDS:
         shown, later = (moment(int(at * 1000)) for at in (now, written))
         return Finding(

@@ -24,7 +24,7 @@ def span(seconds: float) -> str:
 
 def age(time_ms: int, now_ms: int | None = None) -> str:
     """Write how long ago a moment was; `in 3 h` for one in the future."""
-    now = time.time_ns() // 1_000_000 if now_ms is None else now_ms
+    now = time.time_ns() // 1_000_000 if now_ms is None else now_ms  # noqa: TID251
     seconds = (now - time_ms) / 1000
     return span(seconds) if seconds >= 0 else f"in {span(-seconds)}"
 

@@ -13,7 +13,7 @@ import logging
 import logging.handlers
 import os
 import re
-import secrets
+import secrets  # noqa: TID251 - the log has no environment
 import sys
 import threading
 import time

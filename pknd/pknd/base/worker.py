@@ -110,12 +110,12 @@ class Worker:
     def start(self) -> None:
         """Let the child load its modules ahead of the first request, which reports a failure to start."""
         with self._lock, suppress(OSError):
-            self._started().kill_at(time.monotonic() + self._idle_seconds)
+            self._started().kill_at(time.perf_counter() + self._idle_seconds)
 
     def ask(self, request: bytes, on_message: OnMessage | None = None) -> bytes:
         """Return the child's reply, or raise `WorkerFailed`."""
         with self._lock:
-            deadline = time.monotonic() + self._seconds + (0 if self.pid else self._start_seconds)
+            deadline = time.perf_counter() + self._seconds + (0 if self.pid else self._start_seconds)
             while True:
                 # A child that ended while it was idle costs no request.
                 may_retry = self.pid is not None
@@ -128,11 +128,11 @@ class Worker:
                         if on_message is None:
                             raise WorkerFailed("the reply is of an unknown kind")
                         on_message(child.pipes, *message)
-                    child.kill_at(time.monotonic() + self._idle_seconds)
+                    child.kill_at(time.perf_counter() + self._idle_seconds)
                     return message[1]
                 except OSError as error:
                     self._end()
-                    if time.monotonic() >= deadline:
+                    if time.perf_counter() >= deadline:
                         raise WorkerFailed("the process took too long") from error
                     if not may_retry:
                         raise WorkerFailed(error.strerror or str(error)) from error
@@ -191,7 +191,7 @@ class _Child:
         self._changed.set()
 
     def _watch(self) -> None:
-        while (left := self._deadline - time.monotonic()) > 0:
+        while (left := self._deadline - time.perf_counter()) > 0:
             self._changed.wait(None if left == math.inf else left)
             self._changed.clear()
         self.process.kill()

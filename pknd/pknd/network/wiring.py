@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import random
-import time
 from collections.abc import Sequence
 from functools import partial
 from importlib.metadata import version
@@ -89,17 +86,15 @@ class NetworkWing:
             env.keys.device,
             channel,
             clock=env.monotonic,
-            chance=random.random,
+            chance=env.chance,
             known=candidates.devices,
             describe=candidates.describe,
         )
         dialer.people_changed(people.view.neighbours)
         self.discovery = LocalDiscovery(
-            env.keys.device, random_bytes=os.urandom, found=dialer.seen, gone=dialer.gone
+            env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
-        self.reach = reach = Reach(
-            env, config, people, channel, dialer, candidates, self.port_mapper, chance=random.random
-        )
+        self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
         people.refreshed.add(reach.people_changed)
         self.directory = PeerDirectory(
             env,
@@ -210,7 +205,10 @@ class NetworkWing:
     async def _watch(self) -> None:
         """Reconnect after the machine slept, or has other addresses."""
         watch = NetworkWatch(
-            wall=time.time, monotonic=time.monotonic, addresses=interface_addresses, changed=self._moved
+            wall=lambda: self._env.now() / 1000,
+            monotonic=self._env.monotonic,
+            addresses=interface_addresses,
+            changed=self._moved,
         )
         await watch.run()
 
@@ -277,6 +275,6 @@ async def _channel(env: Environment) -> Network:
         device_key=env.keys.device_key,
         device_record=held.record.block,
         agent=f"pkn/{version('pknd')}",
-        random_bytes=os.urandom,
+        random_bytes=env.random_bytes,
         clock=env.monotonic,
     )

@@ -20,3 +20,7 @@ class Environment:
     now: Callable[[], int]
     monotonic: Callable[[], float]
     random_bytes: Callable[[int], bytes]
+
+    def chance(self) -> float:
+        """Draw a number from 0 up to 1."""
+        return int.from_bytes(self.random_bytes(6)) / 2**48

@@ -12,7 +12,6 @@ import os
 import shutil
 import sqlite3
 import sys
-import time
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -26,6 +25,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pkn_system.home import home_folder
+from pknd.base import machine  # noqa: TID251 - an entry point
 from pknd.base.advice import all_in_words
 from pknd.base.errors import DomainError
 from pknd.storage.home import open_home
@@ -265,7 +265,7 @@ def main(arguments: Sequence[str]) -> int:
         else:
             lock = HomeLock(open_home(home).folder)
             try:
-                found = repair(home, now=int(time.time() * 1000))
+                found = repair(home, now=machine.now())
             finally:
                 lock.release()
     except (DomainError, OSError, sqlite3.Error) as error:

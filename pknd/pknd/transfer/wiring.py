@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import Awaitable, Callable
 
 from pknd.base.tasks import Loop
@@ -39,7 +38,7 @@ class TransferWing:
         env, config, people, publisher = storage.env, storage.config, social.people, library.publisher
         self.feed_reader = FeedReader()
         self.refresher = refresher = Refresher(
-            env, config, publisher, library.http, self.feed_reader, online=has_network, chance=random.random
+            env, config, publisher, library.http, self.feed_reader, online=has_network
         )
         self.feeds = FeedService(
             env,

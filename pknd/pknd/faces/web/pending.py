@@ -6,7 +6,7 @@ form names them by their keys.
 
 from __future__ import annotations
 
-import secrets
+import secrets  # noqa: TID251
 from collections.abc import Collection
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from shutil import copyfileobj, rmtree

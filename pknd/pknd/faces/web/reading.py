@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
+import secrets  # noqa: TID251
 
 from aiohttp import web
 from markupsafe import Markup

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import re
-import secrets
+import secrets  # noqa: TID251 - a mark for this process, which no text can know
 import time
 from base64 import b64encode
 from collections import OrderedDict
@@ -46,7 +46,7 @@ class Diagrams:
     def drawn_in(self, rendered: str) -> str:
         """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
         seconds, room = self._seconds, _MOST_CHARS
-        for old in [one for one, at in self._failed.items() if time.monotonic() - at > _RETRY_SECONDS]:
+        for old in [one for one, at in self._failed.items() if time.perf_counter() - at > _RETRY_SECONDS]:
             del self._failed[old]
             self._cache.pop(old, None)
 
@@ -59,9 +59,9 @@ class Diagrams:
                 if not self._start():
                     seconds = 0 if find_spec("mmdr") else seconds
                     return _undrawn(source, "pkn cannot draw diagrams on this machine")
-                began = time.monotonic()
+                began = time.perf_counter()
                 self._cache[source] = self._draw(source)
-                seconds -= time.monotonic() - began
+                seconds -= time.perf_counter() - began
             self._cache.move_to_end(source)
             room -= len(self._cache[source])
             return self._cache[source]
@@ -88,7 +88,7 @@ class Diagrams:
         try:
             reply = self._worker.ask(source.encode(errors="replace"))
         except WorkerFailed:
-            self._failed[source] = time.monotonic()
+            self._failed[source] = time.perf_counter()
             return _undrawn(source, "it takes too much time or memory")
         if reply.startswith(b"!"):
             return _undrawn(source, _PARSER.sub("", reply[1:_REASON_CHARS].decode(errors="replace")))

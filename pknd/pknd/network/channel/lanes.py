@@ -119,7 +119,7 @@ class Lanes:
         """Waiting for a thread is not the source's slowness: only the time since it began counts."""
         if job.ended.done():
             return
-        left = self._seconds if job.began is None else job.began + self._seconds - time.monotonic()
+        left = self._seconds if job.began is None else job.began + self._seconds - time.perf_counter()
         if left > 0:
             job.timer = asyncio.get_running_loop().call_later(left, self._look, job)
             return
@@ -153,7 +153,7 @@ class Lanes:
                     del self._queues[source]
                 return None
             job = queue.waiting.popleft()
-            job.began = time.monotonic()
+            job.began = time.perf_counter()
             self._running.add(job)
             if self._closed:
                 job.transfer.abort()

@@ -194,11 +194,11 @@ class _Body:
         wanted = min(len(buffer), self._left)
         filled = min(len(self._beginning), wanted)
         buffer[:filled], self._beginning = self._beginning[:filled], self._beginning[filled:]
-        ends = time.monotonic() + _PIECE_SECONDS
+        ends = time.perf_counter() + _PIECE_SECONDS
         try:
             while filled < wanted and (count := self._tls.recv_into(buffer[filled:], wanted - filled)):
                 filled += count
-                if time.monotonic() >= ends:
+                if time.perf_counter() >= ends:
                     break
         except OSError as error:
             if not filled:
@@ -225,7 +225,7 @@ class Idle:
         return None
 
     def put(self, connection: PinnedConnection) -> None:
-        connection.idle_since = time.monotonic()
+        connection.idle_since = time.perf_counter()
         with self._lock:
             if self._closed:
                 connection.close()
@@ -241,7 +241,7 @@ class Idle:
             self._connections.clear()
 
     def _drop_old(self) -> None:
-        oldest = time.monotonic() - _IDLE_SECONDS
+        oldest = time.perf_counter() - _IDLE_SECONDS
         kept = []
         for number, connection in enumerate(self._connections):
             if connection.idle_since < oldest or number < len(self._connections) - _MOST_IDLE:

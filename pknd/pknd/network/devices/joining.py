@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-import time
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from hashlib import blake2b
@@ -84,6 +83,7 @@ class DeviceJoin:
     home: Home
     invitation: Invitation
     now: int
+    monotonic: Callable[[], float]
     random_bytes: Callable[[int], bytes]
 
     async def run(self) -> None:
@@ -117,7 +117,7 @@ class DeviceJoin:
                 # The inviter gives the state, and adds it to this home's. One from friends would replace it.
                 state_is_back(db, now=self.now, by_words=is_recovering(home.keys))
 
-        store = Store.open(home.folder)
+        store = Store.open(home.folder, now=lambda: self.now)
         try:
             await store.write(work)
         finally:
@@ -173,7 +173,7 @@ class DeviceJoin:
             device_record=Consent.of(author, device_key, self.now).signed_by(author_key).block,
             agent=f"{GUEST_AGENT}{version('pknd')}",
             random_bytes=self.random_bytes,
-            clock=time.monotonic,
+            clock=self.monotonic,
         )
 
 

@@ -60,7 +60,6 @@ class Meetings:
     direct: Direct
     connections: Connections
     tasks: Tasks
-    chance: Callable[[], float]
     wake: Callable[[], None]
     _plans: dict[m.Contact, _Plan] = field(default_factory=dict)
 
@@ -106,7 +105,7 @@ class Meetings:
             return
         plan.failures = plan.failures + 1 if now - link.since < SHORT_SECONDS else 0
         refused = link.ended is not None and is_refusal(link.ended.code)
-        pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.chance())
+        pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.env.chance())
         plan.due, plan.upgrades = now + pause + self._first_pause(link.peer.device), 0
 
     def retry_all(self) -> None:
@@ -125,7 +124,7 @@ class Meetings:
         return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
 
     async def _try(self, contact: m.Contact, plan: _Plan) -> None:
-        due, pause = plan.due, delay_seconds(plan.failures + 1, self.chance())
+        due, pause = plan.due, delay_seconds(plan.failures + 1, self.env.chance())
         try:
             if not self.network.is_connected(contact.device):
                 await self._meet(contact, plan)

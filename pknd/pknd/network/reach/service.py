@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from pkn_protocol.channel import messages as m
@@ -62,8 +61,6 @@ class Reach:
         dialer: Dialer,
         candidates: NeighbourCandidates,
         mapper: PortMapper,
-        *,
-        chance: Callable[[], float],
     ) -> None:
         self._clock = env.monotonic
         self._config = config
@@ -82,7 +79,7 @@ class Reach:
         self._direct = direct = Direct(network, friends, addresses, memory, requests, tasks, env.monotonic)
         self.connections = connections = Connections(network, friends, direct, requests, tasks)
         self.meetings = Meetings(
-            env, people, network, dialer, friends, memory, direct, connections, tasks, chance, self._wake.set
+            env, people, network, dialer, friends, memory, direct, connections, tasks, self._wake.set
         )
         mapper.on_change = self._wake.set
         network.open_socket = lambda link: tasks.begin(connections.for_blocks(link))

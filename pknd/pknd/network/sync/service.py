@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import random
 import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from functools import partial
@@ -72,7 +71,7 @@ class Sync:
         self._env = env
         self._people = people
         self.shares = Shares(people, max_disk, env.now)
-        self._spreading = TreeSpreading(chance=random.random)
+        self._spreading = TreeSpreading(chance=env.chance)
         self._node = SyncNode(Horizon(env.keys.author, {env.keys.author: 0}), {}, spreading=self._spreading)
         self._grants = GrantKeeper(env, people, self.shares.caps)
         self._epochs: dict[bytes, Epoch] = {}

@@ -30,7 +30,7 @@ class Signatures:
         *,
         processors: int | None = None,
         patience_s: float = PATIENCE_S,
-        clock: Callable[[], float] = time.monotonic,
+        clock: Callable[[], float] = time.perf_counter,
     ) -> None:
         self._worker = Worker(
             signature_process.__name__, seconds=patience_s, idle_seconds=IDLE_S, environment=os.environ

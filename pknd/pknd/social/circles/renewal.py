@@ -60,7 +60,7 @@ def renew_circles(
     )
     undo_void_settings(db, env.keys.author, now=env.now())
     # Quotas play no part here.
-    view = read_view(db, env.keys.author, max_disk=0)
+    view = read_view(db, env.keys.author, max_disk=0, now=env.now())
     robbed = {author for author, _ in due}
     grants: list[Record] = []
     for circle in circles_of(db, view.me):

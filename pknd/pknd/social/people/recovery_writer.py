@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import random
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from hashlib import blake2b
@@ -52,16 +51,9 @@ _DAY_MS = 24 * 3_600_000
 class RecoveryWriter:
     """Writer of recovery records. `announce` gets them once they are on disk."""
 
-    def __init__(
-        self,
-        env: Environment,
-        announce: Callable[[Sequence[Record]], None],
-        *,
-        chance: Callable[[], float] = random.random,
-    ) -> None:
+    def __init__(self, env: Environment, announce: Callable[[Sequence[Record]], None]) -> None:
         self._env = env
         self._announce = announce
-        self._chance = chance
         self._woken = Wakeup()
         self._woken.set()
         self._published: set[bytes] = set()
@@ -81,7 +73,7 @@ class RecoveryWriter:
         while True:
             await self._woken.wait(gather=GATHER_S)
             published, self._published = self._published, set()
-            without_change = self._chance() < WITHOUT_CHANGE and await self._is_for_others(published)
+            without_change = self._env.chance() < WITHOUT_CHANGE and await self._is_for_others(published)
             await self._keep(without_change=without_change)
 
     async def _keep(self, *, without_change: bool) -> None:

@@ -93,11 +93,15 @@ class People:
         ):
             grants += await self._env.store.write(lambda db: merge_circles(db, self._env))
         async with self._reading:
-            view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
+            view = await self._env.store.read(
+                lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
+            )
             if await self._env.store.read(lambda db: free_names(db, view)):
                 now = self._env.now()
                 await self._env.store.write(lambda db: take_free_names(db, view, now=now))
-                view = await self._env.store.read(lambda db: read_view(db, me, max_disk=ceiling))
+                view = await self._env.store.read(
+                    lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
+                )
             self.view = view
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)

@@ -161,12 +161,12 @@ class CurrentView(Protocol):
     def view(self) -> PeopleView: ...
 
 
-def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int) -> PeopleView:
+def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) -> PeopleView:
     """The snapshot as the store has it now."""
     held = opinions(db)
     trusted = {author for author, opinion in held.items() if opinion.trust == Trust.TRUSTED}
     blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
-    given = vouches(db)
+    given = vouches(db, now=now)
     near = distances(me, trusted, blocked, given)
     mine, offered = _circles(db, me)
     return PeopleView(

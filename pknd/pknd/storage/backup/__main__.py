@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import sqlite3
 import sys
-import time
 from dataclasses import asdict
 from pathlib import Path
 
@@ -18,7 +16,10 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_system import system
 from pkn_system.home import home_folder
-from pknd.base import log
+from pknd.base import (
+    log,
+    machine,  # noqa: TID251 - an entry point
+)
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
@@ -54,7 +55,11 @@ def main() -> int:
             # The daemon runs this while the user may be working.
             system.lower_priority(10)
             added = add_backup(
-                Home(folder), Path(given.file), now=_now(), random_bytes=os.urandom, progress=_Progress()
+                Home(folder),
+                Path(given.file),
+                now=machine.now(),
+                random_bytes=machine.random_bytes,
+                progress=_Progress(),
             )
             _say("result", asdict(added))
         elif given.act == "make":
@@ -62,8 +67,8 @@ def main() -> int:
                 Home(folder),
                 Path(given.file),
                 with_files=not given.without_files,
-                now=_now(),
-                random_bytes=os.urandom,
+                now=machine.now(),
+                random_bytes=machine.random_bytes,
                 progress=_Progress(),
             )
             keys = Home(folder).keys
@@ -82,7 +87,12 @@ def _restore(home: Home, given: argparse.Namespace) -> dict[str, object]:
     lock = HomeLock(home.folder)
     try:
         done = restore(
-            home, Path(given.file), secret=secret, replace=given.replace, now=_now(), progress=_Progress()
+            home,
+            Path(given.file),
+            secret=secret,
+            replace=given.replace,
+            now=machine.now(),
+            progress=_Progress(),
         )
     finally:
         lock.release()
@@ -105,7 +115,7 @@ def _set_passphrase(home: Home) -> bool:
             f"a passphrase has at least {_LEAST_PASSPHRASE} characters",
             "several words are best",
         )
-    salt = os.urandom(SALT_BYTES)
+    salt = machine.random_bytes(SALT_BYTES)
     write_backup_passphrase(home.keys, salt, passphrase_key(passphrase, salt).public)
     return True
 
@@ -115,8 +125,8 @@ class _Progress:
         self._next = 0.0
 
     def __call__(self, done: int, total: int, what: str) -> None:
-        if time.monotonic() >= self._next:
-            self._next = time.monotonic() + _PROGRESS_EVERY_S
+        if machine.monotonic() >= self._next:
+            self._next = machine.monotonic() + _PROGRESS_EVERY_S
             _say("progress", {"done": done, "total": total, "what": what})
 
 
@@ -131,10 +141,6 @@ def _told(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
 
 def _say(event: str, content: object) -> None:
     print(json.dumps({event: content}), flush=True)
-
-
-def _now() -> int:
-    return int(time.time() * 1000)
 
 
 def _parser() -> argparse.ArgumentParser:

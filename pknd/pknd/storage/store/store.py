@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
 from typing import TypeVar
 
 from pkn_protocol.control.status import LogLevel
-from pknd.base import log
+from pknd.base import (
+    log,
+    machine,  # noqa: TID251 - for programs that have no environment
+)
 from pknd.base.threads import release_free_memory
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import backup_is_due, remove_unfinished_backups
@@ -56,7 +58,10 @@ _MANY_CHANGES = 2000
 class Store:
     """A home's database and block files. Use `open` and `close`."""
 
-    def __init__(self, home: Path, connection: sqlite3.Connection, checked_bytes: int) -> None:
+    def __init__(
+        self, home: Path, connection: sqlite3.Connection, checked_bytes: int, now: Callable[[], int]
+    ) -> None:
+        self._now = now
         self.home = home
         self.path = home / DATABASE_NAME
         self.files = BlockFiles(home / BLOCKS_NAME)
@@ -65,7 +70,7 @@ class Store:
         self._connection = connection
         self._soundness = Soundness(self.path)
         self._pages = PageFile(self.path)
-        self._maintenance = Maintenance(self.path, self._pages, self._soundness)
+        self._maintenance = Maintenance(self.path, self._pages, self._soundness, now)
         self._readers = ReaderPool(self.path, self._soundness)
         self._eraser = Eraser(
             connection,
@@ -95,16 +100,18 @@ class Store:
         )
 
     @classmethod
-    def open(cls, home: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> Store:
+    def open(
+        cls, home: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
+    ) -> Store:
         """Open or create a home's store. This blocks, so call it before the loop has work.
 
         A database up to `checked_bytes` is checked now, and a larger one by `look_through`. Raises
         StoreDamaged, StoreTooNew, StoreUnreadable or DiskFull.
         """
         home.mkdir(mode=0o700, parents=True, exist_ok=True)
-        connection = open_database(home / DATABASE_NAME, checked_bytes=checked_bytes)
+        connection = open_database(home / DATABASE_NAME, checked_bytes=checked_bytes, now=now)
         try:
-            return cls(home, connection, checked_bytes)
+            return cls(home, connection, checked_bytes, now)
         except BaseException as error:
             connection.close()
             if isinstance(error, sqlite3.Error | OSError):
@@ -165,8 +172,9 @@ class Store:
         Without this call, erasure starts within a second of quiet. A large database or another reader delays
         it.
         """
-        deadline = time.monotonic() + ERASE_SECONDS
-        while time.monotonic() < deadline:
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + ERASE_SECONDS
+        while loop.time() < deadline:
             pause = await self._writer.write(lambda _: self._eraser.step(), alone=True)
             if pause is None:
                 return await self._writer.write(lambda _: self._eraser.is_done, alone=True)
@@ -257,7 +265,7 @@ class Store:
             # After a failure only `maintain` retries.
             return
         has_items = self._connection.execute("SELECT 1 FROM document LIMIT 1").fetchone() is not None
-        if has_items and backup_is_due(self.home, now=int(time.time() * 1000), size=self._pages.size):
+        if has_items and backup_is_due(self.home, now=self._now(), size=self._pages.size):
             self._daily = self._maintenance.back_up()
             self._daily.add_done_callback(_log_failure)
 

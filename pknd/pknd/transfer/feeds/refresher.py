@@ -62,7 +62,7 @@ class NoFeed(DomainError):
 
 
 class Refresher:
-    """`online` tells whether this machine has a network; `chance` is from 0 to 1."""
+    """`online` tells whether this machine has a network."""
 
     def __init__(
         self,
@@ -73,7 +73,6 @@ class Refresher:
         reader: FeedReader,
         *,
         online: Callable[[], bool],
-        chance: Callable[[], float],
     ) -> None:
         self._env = env
         self._config = config
@@ -81,7 +80,6 @@ class Refresher:
         self._client = client
         self._reader = reader
         self._online = online
-        self._chance = chance
         self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self.wakeup = Wakeup()
 
@@ -193,7 +191,7 @@ class Refresher:
             # A bug with one feed must neither starve the others nor fetch this one again and again.
             problem = f"the feed could not be read (error {log.failure('feeds.fault', error)} in the log)"
             return self._failed(feed, DomainError(ErrorCode.NOT_CAPTURED, problem))
-        after = after_success(feed, now=self._env.now(), every=self.every, chance=self._chance())
+        after = after_success(feed, now=self._env.now(), every=self.every, chance=self._env.chance())
         if (moved := answer.moved_to) is not None and not await self._env.store.read(
             lambda db: feed_at(db, moved)
         ):

@@ -84,7 +84,7 @@ def sightings(paths: Mapping[str, Sighting | None]) -> dict[str, Sighting]:
                 found[path] = before
             else:
                 # On Windows ctime is when the file was made.
-                now = time.time()
+                now = time.time()  # noqa: TID251 - the clock that stamps files
                 age = max(now - max(about.st_ctime, about.st_mtime if about.st_mtime <= now else 0), 0.0)
                 found[path] = Sighting(stamp, _content(path, about), about.st_size, age)
         except OSError:

@@ -87,7 +87,7 @@ class Reader:
                 forget_opinion(db, author)
             for person in people:
                 set_opinion(db, person.author, trust, person.name, self.now)
-            self.view = read_view(db, self.env.keys.author, max_disk=2**30)
+            self.view = read_view(db, self.env.keys.author, max_disk=2**30, now=self.now)
             set_near(db, self.view.near)
 
         await self.env.store.write(work)

@@ -33,7 +33,7 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
     store = Store.open(tmp_path)
     env = Environment(tmp_path, store, keys, lambda: NOW, time.monotonic, os.urandom)
     written: asyncio.Queue[Sequence[Record]] = asyncio.Queue()
-    writer = RecoveryWriter(env, written.put_nowait, chance=lambda: 1.0)
+    writer = RecoveryWriter(env, written.put_nowait)
 
     def opinion(db: sqlite3.Connection, number: int) -> None:
         set_opinion(db, Person(f"Friend {number}").author, "trusted", None, NOW + number)
@@ -67,7 +67,7 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
 async def test_replaced_states_do_not_pile_up_at_friends(env: Environment, tmp_path: Path) -> None:
     clock = count(NOW)
     env = replace(env, now=lambda: next(clock))
-    writer = RecoveryWriter(env, lambda records: None, chance=lambda: 1.0)
+    writer = RecoveryWriter(env, lambda records: None)
     written: list[Record] = []
 
     def many(db: sqlite3.Connection) -> None:

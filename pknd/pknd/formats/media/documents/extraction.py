@@ -62,7 +62,7 @@ class Extraction:
         self.problem: Problem | None = None
         self.lines: list[str] = []
         self._chars = 0
-        self._until = time.monotonic() + _SECONDS
+        self._until = time.perf_counter() + _SECONDS
 
     def offer_title(self, title: str) -> None:
         """Take the first title that is neither a program's placeholder nor a file name."""
@@ -82,7 +82,7 @@ class Extraction:
         if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
             self.lines.append("\n".join(text.splitlines()))
             self._chars += len(text) + 2
-        if self._chars > TEXT_CHARS or time.monotonic() > self._until:
+        if self._chars > TEXT_CHARS or time.perf_counter() > self._until:
             raise Unreadable(Problem.TOO_LARGE)
 
     def read(self, kind: FileFormat, file: BinaryIO) -> None:

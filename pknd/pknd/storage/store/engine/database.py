@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import sqlite3
-import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import quote
 
+from pknd.base import machine  # noqa: TID251 - for programs that have no environment
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
@@ -41,7 +41,9 @@ sqlite3.register_adapter(bool, int)
 sqlite3.register_adapter(type(None), lambda _: None)
 
 
-def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> sqlite3.Connection:
+def open_database(
+    path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
+) -> sqlite3.Connection:
     """Return the writer's connection, creating or migrating the file as needed.
 
     A damaged or newer file is refused unchanged. A backup precedes each migration. Raises StoreDamaged,
@@ -57,7 +59,7 @@ def open_database(path: Path, *, checked_bytes: int = ALWAYS_CHECKED_BYTES) -> s
             path.touch(mode=0o600)
         connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         try:
-            _prepare(connection, path)
+            _prepare(connection, path, now())
         except BaseException:
             connection.close()
             raise
@@ -147,7 +149,7 @@ def _looking(path: Path) -> Iterator[sqlite3.Connection]:
         yield connection
 
 
-def _prepare(connection: sqlite3.Connection, path: Path) -> None:
+def _prepare(connection: sqlite3.Connection, path: Path, now: int) -> None:
     connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
     connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
     is_new = connection.execute("PRAGMA page_count").fetchone()[0] == 0
@@ -170,7 +172,7 @@ def _prepare(connection: sqlite3.Connection, path: Path) -> None:
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
     if not is_begun and 0 < applied < SCHEMA_VERSION:
-        make_backup(connection, path.parent, now=int(time.time() * 1000))
+        make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
     if applied < SCHEMA_VERSION:

@@ -35,7 +35,8 @@ class Closing(Exception):
 class Maintenance:
     """Backups, one at a time, and one search for damage after the start."""
 
-    def __init__(self, path: Path, pages: PageFile, soundness: Soundness) -> None:
+    def __init__(self, path: Path, pages: PageFile, soundness: Soundness, now: Callable[[], int]) -> None:
+        self._now = now
         self._path = path
         self._pages = pages
         self._soundness = soundness
@@ -79,9 +80,9 @@ class Maintenance:
     def close(self) -> None:
         """Ask the threads to end, and wait a moment. Unfinished files are deleted at the next start."""
         self._closing.set()
-        deadline = time.monotonic() + _CLOSE_SECONDS
+        deadline = time.perf_counter() + _CLOSE_SECONDS
         for thread in self._threads:
-            thread.join(max(deadline - time.monotonic(), 0))
+            thread.join(max(deadline - time.perf_counter(), 0))
 
     def _begin(self, work: Callable[[], None], name: str) -> None:
         def run() -> None:
@@ -105,20 +106,20 @@ class Maintenance:
             return make_backup(
                 connection,
                 self._path.parent,
-                now=int(time.time() * 1000),
+                now=self._now(),
                 replace_all=replace_all,
                 go_on=self._go_on,
             )
 
     def _look(self, first: Future[None]) -> None:
-        at, start = 0, time.monotonic()
+        at, start = 0, time.perf_counter()
         try:
             while at < self._pages.size and self._soundness.damage is None:
-                began = time.monotonic()
+                began = time.perf_counter()
                 at = self._piece(at)
                 pause = 0.0
                 if began > start + _FIRST_SECONDS:
-                    pause = max((time.monotonic() - began) * _DUTY, _LEAST_PAUSE_SECONDS)
+                    pause = max((time.perf_counter() - began) * _DUTY, _LEAST_PAUSE_SECONDS)
                     if not first.done():
                         first.set_result(None)
                 if self._closing.wait(pause):

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import time
-
 from sqlite_utils import Database
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.relayed import KIND as RELAYED
+from pknd.base import machine  # noqa: TID251 - a migration gets only the database
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.remarks import REMARKS, add_remark
@@ -56,4 +55,4 @@ def remarks(db: Database) -> None:
         erasure_needed(db.conn)
     for item in {decode_record(block).item for _, block in passed_on}:
         if item is not None:
-            take_waiting(db.conn, item, now=time.time_ns() // 1_000_000)
+            take_waiting(db.conn, item, now=machine.now())

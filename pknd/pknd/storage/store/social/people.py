@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-import time
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Profile, Vouch
@@ -83,10 +82,9 @@ def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
     return None if row is None else AuthorId(row[0])
 
 
-def vouches(db: sqlite3.Connection, *, now: int | None = None) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Map vouchers to their vouchees at `now` (ms since 1970, by default the clock's time)."""
-    moment = time.time_ns() // 1_000_000 if now is None else now
-    return standing_vouches((held.record for held in of_kind(db, "vouch")), now=moment)
+def vouches(db: sqlite3.Connection, *, now: int) -> dict[AuthorId, frozenset[AuthorId]]:
+    """Map vouchers to their vouchees at `now` (ms since 1970)."""
+    return standing_vouches((held.record for held in of_kind(db, "vouch")), now=now)
 
 
 def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) -> Cid | None:

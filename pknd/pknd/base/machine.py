@@ -1,0 +1,14 @@
+"""The machine's clocks and randomness. Only a program's entry point reads them, to build an `Environment`."""
+
+from __future__ import annotations
+
+import os
+import time
+
+monotonic = time.monotonic
+random_bytes = os.urandom
+
+
+def now() -> int:
+    """Return the milliseconds since 1970."""
+    return time.time_ns() // 1_000_000
