@@ -1,4 +1,4 @@
-"""The tour shows the commands' real output, and the README shows parts of the tour."""
+"""The tour, to which the README leads, shows the commands' real output."""
 
 from __future__ import annotations
 
@@ -53,11 +53,6 @@ def taken_again() -> str:
         check=True,
     )
     return done.stdout
-
-
-def test_the_readme_shows_lines_of_the_tour() -> None:
-    tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
-    assert tour["excerpt"](TOUR) in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 def test_the_tour_prints_what_its_page_shows() -> None:

@@ -27,17 +27,19 @@ def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> N
     anna, bruno, chiara, server = nodes.values()
     (tmp_path / "handbook").mkdir()
     (tmp_path / "handbook/tunnel.md").write_text("# The wind tunnel\n\nBook it a day ahead.\n", "utf-8")
-    values = {"handbook": str(tmp_path / "handbook")}
+    (tmp_path / "safety.md").write_text("# Safety\n\nCount the tools.\n", "utf-8")
+    values = {name: str(tmp_path / name) for name in ("handbook", "safety.md")}
     with running(*nodes.values()):
         for name, line in STEPS:
             words = [values.get(word, word) for word in shlex.split(line)]
             answer = nodes[name].pkn(*words)
             if words[0] == "invite":
-                values["LINK"] = answer["invitation"]
+                values["INVITATION"] = answer["invitation"]
             elif words[0] == "join":
                 wait_for("the handbook", partial(has_handbook, nodes[name]))
             elif words[1] == "admin":
                 wait_for("the new admin", partial(is_admin, nodes[words[-1].lower()]))
+        wait_for("Bruno's page", lambda: anna.titles("tools", "kind:page", "--local") == ["Safety"])
         (tmp_path / "handbook/tunnel.md").write_text("# The wind tunnel\n\nWear earplugs.\n", "utf-8")
         anna.pkn("import", values["handbook"], "--yes")
         wait_for(
