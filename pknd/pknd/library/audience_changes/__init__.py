@@ -1,1 +1,1 @@
-"""Changes of an item's readers, and retraction."""
+"""Audience changes, which give an item other readers, and retraction."""

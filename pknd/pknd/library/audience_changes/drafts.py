@@ -1,4 +1,4 @@
-"""Drafts of a move: the new item for other readers, and the notice that ends the old one."""
+"""Drafts for an audience change: the new item, and the redirect notice that ends the old one."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _MARK = " (moved)"
 
 
 def loses_readers(had: str, now: str, people: PeopleView) -> bool:
-    """Tell whether a move leaves readers out. A circle with all trusted people leaves none of them out."""
+    """Tell whether changing the audience from `had` to `now` takes the item from any reader."""
     if had == TRUSTED and name_in(now) is not None and people.trusted:
         return not people.trusted <= people.readers(now)
     return widens(now, had, people)
@@ -56,7 +56,7 @@ def body_of(held: Held) -> Item:
 
 
 def stored(store: Store, held: Held, people: PeopleView) -> Captured:
-    """Capture a version as the user reads it. Only a text has its content; blocking.
+    """Load a version as the user sees it, with concurrent edits merged. Only texts get content. Blocking.
 
     Raises:
         DomainError: the text is not on this machine.
@@ -72,7 +72,7 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
 
 
 def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
-    """Draft the item that takes the place of another one; blocking. Its content gets a key of its own.
+    """Draft a copy of an item for a new audience. Its content gets a new key. Blocking.
 
     Raises:
         DomainError: the content is not on this machine, or too large to copy.
@@ -95,7 +95,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
 
 
 def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
-    """Let a text name other items. Earlier programs do not follow a move."""
+    """Replace old item ids in a text by new ones, since earlier releases do not follow redirects."""
     for before, after in ((cid_text(old), cid_text(now)) for old, now in new.items()):
         if captured.text is not None and before in captured.text:
             text = captured.text.replace(before, after)
@@ -105,7 +105,7 @@ def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
 
 
 def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
-    """Draft the last version of an item. It names neither the new readers nor the new folder."""
+    """Draft an old item's last version: a redirect that reveals neither the new audience nor folder."""
     record = heads[0].record
     title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"
@@ -121,7 +121,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
-    """Draft the version that undoes a notice; blocking. Raises as `stored`."""
+    """Draft a version that restores the content from before a redirect. Blocking; raises as `stored`."""
     item = notice.record.item_id
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)

@@ -1,4 +1,4 @@
-"""Private note with the old versions and comments of an item that a move takes from its readers."""
+"""Private note that saves an item's old versions and comments before an audience change deletes them."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], li
 def history_drafts(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, people: PeopleView, now: int
 ) -> list[Draft]:
-    """Draft the note, in several parts if it is long; none if the item has no past or has not moved."""
+    """Draft the history note, in several parts if long. Return none if there is no history or no new item."""
     old, comments = past_of(db, item, now)
     new = next((current_version(db, one) for one in later_items(db, item)), None)
     if new is None or not (old or comments):

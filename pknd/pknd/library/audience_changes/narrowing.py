@@ -1,4 +1,4 @@
-"""Move of an attachment to the fewer readers of the notes that still show it."""
+"""Narrowing of an attachment's audience to that of the notes that still embed it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.storage.store.store import Store
 
 
 async def narrow(store: Store, publisher: Publisher, attachment: Attachment, audience: str) -> None:
-    """Publish an attachment for `audience`, and let its notes show that item.
+    """Publish a copy of an attachment for `audience`, and update its notes to embed the copy.
 
     Raises:
         DomainError: a content is not on this machine, or there is no room.
@@ -35,7 +35,7 @@ async def narrow(store: Store, publisher: Publisher, attachment: Attachment, aud
 
 
 def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) -> list[Draft]:
-    """Draft the next version of a note, which another attachment may have given one just now."""
+    """Draft the versions of a note that link to the attachment `new` instead of `old`."""
     cid = note.record.item_id
     found, sources = store.read_now(lambda db: (versions(db, cid), sources_of(db, cid)))
     drafts = []

@@ -1,4 +1,4 @@
-"""Plan for giving an own item other readers: what goes along, and what becomes of the old item."""
+"""Planning of an audience change: which attachments are copied too, and what happens to the old item."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """The fate of an old item."""
+    """Fate of the old item after an audience change: it stays, becomes a redirect notice, or is retracted."""
 
     STAYS = auto()
     NOTICE = auto()
@@ -51,7 +51,7 @@ class Ending(Enum):
 
 @value_class
 class ReplacedItem:
-    """An item that gets a new one. `done` is that, if another note or an interrupted move has made it."""
+    """Item that an audience change replaces. `done` is its replacement, if that exists already."""
 
     heads: list[Held]
     ending: Ending
@@ -72,8 +72,11 @@ class ReplacedItem:
 
 @value_class
 class AudienceChangePlan:
-    """`targets` are those of the new text. `unreadable` are linked items that its readers lack, and
-    `retracted` all that readers lose, also from earlier moves."""
+    """Plan of one audience change.
+
+    `targets` are the link targets of the new text. `unreadable` are linked items that the new readers cannot
+    open. `retracted` are the items to retract, including those left by earlier audience changes.
+    """
 
     item: ReplacedItem
     audience: str
@@ -86,7 +89,7 @@ class AudienceChangePlan:
 
 
 def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
-    """Find the current version of an item that the user may move. Raises DomainError."""
+    """Find the current version of an item. Raises DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
     named = find_item(db, ref)
@@ -108,7 +111,7 @@ def plan_audience_change(
     asked: ReadersRequest,
     people: PeopleView,
 ) -> AudienceChangePlan:
-    """Plan the move of a current version. `text` is without hidden comments. Raises DomainError."""
+    """Plan the audience change of a current version. `text` lacks hidden comments. Raises DomainError."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
@@ -165,7 +168,7 @@ def _replaced_item(
 
 
 def _is_copy(later: Held, held: Held, now: str) -> bool:
-    """Tell whether an item was made for `now` from this version: only a first one leaves no doubt."""
+    """Tell whether `later` is surely a copy of this never-edited item for the audience `now`."""
     return (later.record.audience or PUBLIC) == now and held.record.item is None
 
 
@@ -186,7 +189,7 @@ def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: Peop
 def _attachments(
     db: sqlite3.Connection, note: ReplacedItem, linked: set[Cid], now: str, people: PeopleView
 ) -> list[ReplacedItem]:
-    """Choose the own files that get a new item. Those that others still need stay too."""
+    """Choose the attachments to copy for the new audience. The original stays if other notes need it."""
     found = []
     for one in attachments_of(db, [note.id], people):
         is_embedded = one.item.payload is not None and one.item.payload.type.startswith(_EMBEDDED)
@@ -205,7 +208,7 @@ def _attachments(
 
 
 def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> None:
-    """Refuse more readers for a cutting whose words may be another person's."""
+    """Refuse to widen the audience of an excerpt that may quote another person's restricted text."""
     while (source := body_of(held).derived_from) is not None:
         origin = get(db, source)
         if origin is not None and origin.record.audience in (None, now if name_in(now) else None):
@@ -220,7 +223,7 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
 
 
 def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
-    """Refuse readers whom the item's file excludes: its next import would leave them behind."""
+    """Refuse an audience that the item's source file contradicts. Its next import would undo it."""
     path = file_of(db, item)
     if path is None or not path.name.lower().endswith(MARKUP):
         return

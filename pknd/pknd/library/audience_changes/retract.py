@@ -1,4 +1,4 @@
-"""Retraction of one item, several, those from a folder, or all of the last import; and of remarks."""
+"""Retraction of items and remarks: by reference, by source folder, or all of the last import."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ from pknd.storage.store.sources.source_files import (
 )
 
 _AT_ONCE = 32
-"""Retractions written together: they share transactions and syncs."""
+"""Number of retractions written concurrently, so that they share transactions and disk syncs."""
 
 
 @value_class
@@ -80,7 +80,7 @@ class Retracting:
         self._people = people
 
     async def one(self, ref: str, *, archive: bool = False) -> Retracted:
-        """Retract the item or remark that a reference names; returns when its traces are erased."""
+        """Retract the item or remark that a reference names. Return once its data is erased from disk."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
         if archive:
             [planned] = await self._sparing([planned])
@@ -103,10 +103,10 @@ class Retracting:
         )
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Retract all that a request names, the newest first; a dry run says what that is.
+        """Retract all that a request names, newest first. A dry run only lists it.
 
-        Whoever stops listening stops it: what is retracted by then stays so, and its traces are erased in the
-        next quiet second.
+        Closing the generator stops the work. Finished retractions stay, and their data is erased when the
+        store is next idle.
         """
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
@@ -156,7 +156,7 @@ class Retracting:
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
     async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
-        """Plan the earlier items of moved ones, since their old versions are there."""
+        """Plan to also retract the items that audience changes left behind with the old versions."""
         view, named = self._people.view, {one.item for one in planned}
         return await self._env.store.read(
             lambda db: [
@@ -176,7 +176,7 @@ class Retracting:
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
-        """Bring back the item whose place an imported one took."""
+        """Restore the item that an import replaced when it changed the audience."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
         for notice in notices:
@@ -186,7 +186,7 @@ class Retracting:
                 await store.write(partial(return_files, item=item, version=made.record))
 
     async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
-        """Mark the pages to archive."""
+        """Mark the pages that others have edited, so that they are archived rather than retracted."""
         view = self._people.view
         return await self._env.store.read(
             lambda db: [
@@ -207,7 +207,7 @@ class Retracting:
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
-        """Take an attachment from the readers to whom no note shows it any more."""
+        """Retract an attachment, or narrow its audience, to match the notes that still embed it."""
         outcome = self._outcome(one)
         if one.now == one.audience:
             return outcome
@@ -310,7 +310,10 @@ class Retracting:
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
-    """Find the moved items of an import to undo. After their question, clients name all its ids instead."""
+    """Find the items whose audience change must be reversed because the request undoes the last import.
+
+    After asking for confirmation, clients send all the import's ids instead of `last_import`.
+    """
     last = last_import(db)
     items = () if last is None else last.items
     if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
@@ -326,7 +329,7 @@ def _instead_of_retracting(held: Held) -> NextStep | str:
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
-    """Take the fingerprints by which an item's files are known after they were renamed and changed."""
+    """Fingerprint the texts of an item's source files, to recognise them even if renamed and edited."""
     return [
         (source.file, fingerprint(captured.text))
         for source in sources_of(db, item)
@@ -360,7 +363,7 @@ def _own_version(db: sqlite3.Connection, held: Held, me: AuthorId) -> Held:
     """Return the newest of the user's own versions of an item.
 
     Raises:
-        DomainError: it is no item, or the user has written none.
+        DomainError: the record is not an item, or the user wrote no version of it.
     """
     if not isinstance(held.record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be retracted", "name an item")

@@ -1,4 +1,4 @@
-"""Other readers for an own item. The audience of an item is fixed, so a new item takes its place."""
+"""Service for audience changes. An item's audience is fixed, so a new item replaces it."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ from pknd.storage.store.records.lookup import Held, get, versions
 
 _FETCH_SECONDS = 30.0
 _SECRET_BYTES = 8 * 1024 * 1024
-"""Files of keys and passwords are smaller."""
+"""Larger files are not scanned for keys and passwords."""
 
 
 class ItemReaders:
@@ -52,10 +52,10 @@ class ItemReaders:
         self._publisher = publisher
         self._items = items
         self._turn = asyncio.Lock()
-        """A second click must find the item moved."""
+        """Serializes changes, so that a double click does not change the audience twice."""
 
     async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
-        """Say what other readers mean for an item, and move it unless it is a dry run."""
+        """Change an item's audience, and describe the consequences. A dry run only describes them."""
         async with self._turn:
             store, people, now = self._env.store, self._publisher.people, self._env.now()
             held = await store.read(lambda db: own_item(db, ref, people))
@@ -84,7 +84,7 @@ class ItemReaders:
             return ReadersChanged(tuple(lines), await self._items.told(record, (*notes_on(captured), *notes)))
 
     async def check_not_replaced(self, item: str) -> None:
-        """Refuse the whole id of an item that has moved."""
+        """Raise DomainError if an audience change has replaced the item with this full id."""
         old = named_item(f"pkn:{item}")
         if old is not None and await self._env.store.read(lambda db: new_item_of(db, old) is not None):
             step = NextStep(Step.SHOW_ITEM, {"item": item})
@@ -98,7 +98,7 @@ class ItemReaders:
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
-        """Write the new items before the old ones end, so that an interruption loses nothing."""
+        """Carry out a plan. New items are written first, so that an interruption loses nothing."""
         await self._fetch_past(plan)
         new: dict[Cid, Cid] = {}
         notes = []
@@ -141,7 +141,7 @@ class ItemReaders:
         body = body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
-            # Only an own origin may be hidden from the new readers. Another's limits later moves too.
+            # Only an own origin may be hidden from the new readers. Another's limits later changes too.
             if origin is None or origin.record.author != people.me or not widens(one.audience, plan.audience):
                 draft = replace(draft, derived_from=source, links=origin_of(body))
         return replace(draft, was=(), handle=None) if one.ending is Ending.STAYS else draft
@@ -156,7 +156,7 @@ class ItemReaders:
             )
 
     async def _fetch_past(self, plan: AudienceChangePlan) -> None:
-        """Fetch the texts for the kept history, since the retraction deletes them on all machines."""
+        """Fetch old versions for the history note, before the retraction deletes them on all machines."""
         past = await self._env.store.read(
             lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
         )

@@ -1,4 +1,4 @@
-"""The plan of a move in sentences, which the user reads before saying yes."""
+"""Sentences that explain a planned audience change to the user before they confirm it."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def sentences(
 
 
 def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str:
-    """Count the old versions and comments of some items; empty if there are none."""
+    """Describe how many old versions and comments some items have. Return "" if there are none."""
     found = [past_of(db, item, now) for item in items]
     numbers = {"old version": sum(len(one[0]) for one in found), "comment": sum(len(one[1]) for one in found)}
     return " and ".join(count(number, name) for name, number in numbers.items() if number)

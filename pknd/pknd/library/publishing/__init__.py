@@ -1,1 +1,1 @@
-"""Drafts, and the publisher that signs, seals and stores them."""
+"""Drafts, and the publisher that signs, encrypts and stores them."""

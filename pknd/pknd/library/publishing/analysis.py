@@ -1,4 +1,4 @@
-"""Analysis of own items: title, language, excerpt, sketch, and the stems for the index.
+"""Text analysis of new items: title, language, excerpt, search sketch, and word stems for the index.
 
 A large import waits for a process to load this module, so it imports little.
 """
@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.html import seen_text
 
 
 class Wording(NamedTuple):
-    """The fields of `Captured` that analysis reads, and the language to assume in doubt."""
+    """Input of text analysis: the relevant fields of `Captured`, and the fallback language."""
 
     title: str
     text: str | None
@@ -32,10 +32,7 @@ class Wording(NamedTuple):
 
 
 class Analysed(NamedTuple):
-    """An item's signed title, and what analysis found: language, excerpt, and the `packed` sketch.
-
-    `sketch` has all stems of the text, as the index here takes them.
-    """
+    """Result of text analysis. `sketch` has all stems for the local index; `packed` goes into the record."""
 
     title: str
     lang: str | None
@@ -45,10 +42,9 @@ class Analysed(NamedTuple):
 
 
 def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
-    """Read titles and texts; costly, so for a thread.
+    """Find the language, excerpt and word stems of each item. CPU-heavy, so call it in a thread.
 
-    An item with no words to read (a picture) gets neither sketch nor excerpt; its title is searched by
-    itself.
+    An item without text, such as a picture, gets neither sketch nor excerpt.
     """
     read = [_read(one) for one in items]
     sketches = iter(make_sketches([stems for _, stems in read if stems is not None]))
@@ -56,7 +52,7 @@ def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
 
 
 def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
-    """Analyse an item, but return its stems in place of the packed sketch."""
+    """Analyse one item. Return the result without its packed sketch, and the stems to pack."""
     # The title as it will be signed: others make the sketch again from the record and the text.
     title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:

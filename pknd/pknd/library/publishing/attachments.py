@@ -1,4 +1,4 @@
-"""Attachments: own pictures and files whose readers are those of the notes that show them."""
+"""Attachments: the user's pictures and files that share the audience of the notes that embed them."""
 
 from __future__ import annotations
 
@@ -22,14 +22,17 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.standalone import is_standalone
 
 MARKUP = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
-"""Files with these suffixes are notes of their own, whoever links to them."""
+"""Suffixes of files that count as notes, never as attachments."""
 _MOST_NOTES = 10_000
 
 
 @value_class
 class Attachment:
-    """Attachment of a retracted note. `now` is its audience from then on, None if it is retracted too.
-    `notes` still show it, unless it `is_standalone`."""
+    """Attachment of a note that is being retracted.
+
+    `now` is its future audience, or None if it is retracted too. `notes` are those that still embed it.
+    `is_standalone` means that it may be an item in its own right, and is left alone.
+    """
 
     held: Held
     item: Item
@@ -45,7 +48,7 @@ class Attachment:
 def attachments_of(
     db: sqlite3.Connection, retracted: Collection[Cid], people: PeopleView
 ) -> list[Attachment]:
-    """Decide what becomes of the attachments of some items; an attachment may show another one."""
+    """Decide what happens to the attachments of retracted items, including attachments of attachments."""
     gone, waiting = set(retracted), list(retracted)
     found: dict[Cid, Attachment] = {}
     while waiting:
@@ -76,7 +79,7 @@ def attachments_of(
 
 
 def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
-    """Find the audience for the notes that are left. No reader is added, and no note loses its picture."""
+    """Narrow an attachment's audience as far as the notes that still embed it allow."""
     now = at_most(audience, showing)
     serves_all = not any(widens(now, one, people) for one in showing)
     return now if serves_all and not widens(audience, now, people) else audience
@@ -85,7 +88,7 @@ def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> st
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
 ) -> Iterator[tuple[Held, Item]]:
-    """Yield the own files that any version of a note links to."""
+    """Yield the author's own files that any version of a note links to, except those in `but`."""
     targets: dict[Cid, str] = {}
     for record in note:
         if isinstance(body := record.body, Item) and body.payload is not None:
@@ -109,7 +112,7 @@ def _shown_by(
 
 
 def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
-    """Tell whether a file is known to be an attachment. In doubt it is none: a retraction is for good."""
+    """Tell whether a file was published as an attachment. Say no in doubt, since a retraction is final."""
     if is_standalone(db, file):
         return False
     if is_marked_attached(db, file):
@@ -126,5 +129,5 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
 
 
 def _counts(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether a note keeps a file: an own one, or a colleague's in the file's circle."""
+    """Tell whether a note keeps an attachment in use: it is the user's, or in the file's circle."""
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

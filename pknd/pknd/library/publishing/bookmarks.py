@@ -1,4 +1,4 @@
-"""Bookmarks that are published again: the same address is the same item."""
+"""Creation and lookup of bookmarks. Publishing the same URL again updates the same item."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ _NOTE = "text/markdown"
 
 
 def bookmark(url: str, note: str | None, title: str | None) -> Captured:
-    """Capture a web address with a note in Markdown.
+    """Build a bookmark from a URL and a note in Markdown.
 
     Raises:
-        CaptureError: it is no web address, or the note's front matter cannot be read.
+        CaptureError: the URL is not http or https, or the note's front matter is invalid.
     """
     if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
@@ -45,14 +45,14 @@ def bookmark(url: str, note: str | None, title: str | None) -> Captured:
 
 
 def address_title(url: str) -> str:
-    """Make the title of a bookmark that has none."""
+    """Make a fallback title from a URL."""
     return url.partition("://")[2].rstrip("/")
 
 
 def own_bookmark(
     db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
 ) -> Held | None:
-    """Find the newest own bookmark of an address, preferably for that audience; None if there is none."""
+    """Find the user's newest bookmark of a URL, preferring one for `audience`."""
     rows = db.execute(
         # Most records are told apart by their bytes, without being decoded.
         "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"  # noqa: S608
@@ -82,7 +82,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
     """Read the note of a bookmark.
 
     Raises:
-        DomainError: it is not to be read here.
+        DomainError: the note is not readable on this machine.
     """
     if item.payload is None:
         return ""
@@ -97,7 +97,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
 
 
 def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
-    """Make the next version of a bookmark, which keeps its fields. `is_new`: the note has changed."""
+    """Build a bookmark's next version with this note and the old metadata. `is_new`: the note has changed."""
     return replace(
         bookmark(item.url or "", note, item.title),
         kind=ItemKind(before.record.kind),

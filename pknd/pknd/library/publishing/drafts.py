@@ -1,4 +1,4 @@
-"""The fields of an item from captured content: bounded, analysed, with a sketch."""
+"""Conversion of parsed content into the fields of an item's record, within the protocol's limits."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _MOST_BYTES_A_CODE_POINT = 4
 
 
 def wording_of(captured: Captured, default_lang: str) -> Wording:
-    """Select the parts of a captured item that analysis reads: at most 4 MiB of its text."""
+    """Select the input for text analysis from parsed content, with at most 4 MiB of text."""
     text = None if captured.text is None else analysed_part(captured.text)
     return Wording(
         captured.title, text, captured.excerpt, captured.media_type, captured.url, captured.lang, default_lang
@@ -23,7 +23,7 @@ def wording_of(captured: Captured, default_lang: str) -> Wording:
 
 
 def notes_on(captured: Captured) -> tuple[str, ...]:
-    """Describe in words what the user should know about a captured item."""
+    """List the warnings to show the user about parsed content, such as too many tags."""
     notes = list(captured.warnings)
     if captured.missing_text is not None:
         notes.append(captured.missing_text)
@@ -35,7 +35,7 @@ def notes_on(captured: Captured) -> tuple[str, ...]:
 
 
 def note_on_hidden(count: int) -> tuple[str, ...]:
-    """Tell the user that others do not get the comments of a text."""
+    """Tell the user that a text's hidden comments are not shared."""
     if count == 1:
         return ("its hidden comment stays on your machines",)
     return (f"its {count} hidden comments stay on your machines",) if count else ()
@@ -56,7 +56,7 @@ def item_body(
     links: tuple[Cid, ...] = (),
     derived_from: Cid | None = None,
 ) -> Item:
-    """Make the signed fields of an item; cut long texts at a character, and leave out surplus tags."""
+    """Build the body of an item's record. Truncate long texts, and drop tags and links over the limit."""
     return Item(
         title=analysed.title,
         tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in captured.tags)[: limits.TAGS],

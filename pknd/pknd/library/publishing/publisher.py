@@ -1,4 +1,4 @@
-"""Writer of own records: analyses, signs, seals, stores and announces them."""
+"""Publisher of the user's records: it analyses, signs, encrypts, stores and announces them."""
 
 from __future__ import annotations
 
@@ -72,8 +72,10 @@ from pknd.storage.store.sources.web_pages import put_web_page
 
 @value_class
 class Draft:
-    """Item to write; `item` and `replaces` are set for a later version. `traces`: what a camera wrote into a
-    picture or a film stays in it."""
+    """New item or version that is not signed yet.
+
+    `item` and `replaces` are set for a later version. `traces` keeps a picture's or video's camera metadata.
+    """
 
     captured: Captured
     audience: str
@@ -81,48 +83,48 @@ class Draft:
     replaces: tuple[Cid, ...] = ()
     links: tuple[Cid, ...] = ()
     source: SourceFile | None = None
-    """The file that it comes from."""
+    """The file that it is published from."""
     moved_from: Path | None = None
-    """Where that file lay before."""
+    """The previous path of that file, if it has moved."""
     traces: bool = False
     same_as: Record | None = None
-    """The version whose content it has, where that is no text."""
+    """The version whose binary content it reuses."""
     derived_from: Cid | None = None
-    """The version that it is a cutting of."""
+    """The version that it is an excerpt of."""
     expires: int | None = None
     """When it is deleted everywhere, in ms since 1970."""
     web_page_text: str = ""
-    """The text of a bookmark's page, just fetched."""
+    """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
-    """The targets of the text's links, where an import has found them. They are added to `links`."""
+    """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
     handle: bytes | None = None
-    """Its name in texts that were signed before it."""
+    """A temporary id, by which texts signed before this item link to it."""
     written_at: Path | None = None
-    """The file from which its links lead, if that is not the item's own."""
+    """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
-    """It is a new item, published because a note shows it."""
+    """Whether it is a new item, published only because a note embeds it."""
     path: str | None = None
-    """Its folder. This and the next two fields stay as the item has them, unless they are given."""
+    """Its folder. This and the next two fields keep the item's present values unless they are set."""
     was: tuple[Cid, ...] = ()
     editors: str | None = None
     is_by_others: bool = False
-    """Other people wrote some of it, so its new links must not find the user's files."""
+    """Whether other people wrote some of it. Its new links then must not resolve to the user's files."""
     is_notice: bool = False
-    """It is the last version of an item that has moved."""
+    """Whether it is the redirect notice that ends an item after an audience change."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
-        """Return the content for the audience, and the comments that stay home; as `for_others`."""
+        """Split the content into the part that readers get and the hidden comments, which stay private."""
         return (self.captured, ()) if self.audience == PRIVATE else for_others(self.captured)
 
     @property
     def content(self) -> Captured:
-        """The content to analyse; blocking."""
+        """Return the content that readers get, without hidden comments. Blocking."""
         return self.parted()[0]
 
 
 @value_class
 class Made:
-    """`record` is what people cite; `wire` what travels (the same, or the sealed record around it)."""
+    """Signed draft, ready to store. `wire` is what peers get: `record` itself, or its encrypted wrapper."""
 
     record: Record
     wire: Record
@@ -133,10 +135,10 @@ class Made:
 
 
 class Publisher:
-    """The way of all own records to the disk and to others.
+    """Service that signs the user's records, stores them and announces them to peers.
 
-    `announce` gets the records that travel, after they are on disk. `check_room` raises DomainError where so
-    many bytes would not fit; threads call it.
+    `announce` gets the records for peers once they are on disk. `check_room` raises DomainError if that many
+    bytes would not fit on disk; it is called from threads.
     """
 
     def __init__(
@@ -157,10 +159,11 @@ class Publisher:
         self._media = media
 
     async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
-        """Write items; returns when all are on disk.
+        """Sign, store and announce drafts. Return when all are on disk.
 
         Raises:
-            CaptureError: a file cannot be read. DomainError: a record would be invalid, or no room.
+            CaptureError: a file cannot be read.
+            DomainError: a record would be invalid, or the disk is full.
         """
         epochs = {name: await self.epoch(name) for name in {d.audience for d in drafts} - {PUBLIC}}
         made = await asyncio.to_thread(self.make_all, drafts, epochs)
@@ -168,24 +171,16 @@ class Publisher:
         return made
 
     def check_room(self, made: Sequence[Made]) -> None:
-        """Before `write`; blocking, for a thread of the caller.
-
-        Raises:
-            DomainError: the volume has no room for it.
-        """
+        """Raise DomainError if the disk has no room for these records. Call it before `write`. Blocking."""
         self.check_bytes(sum(_bytes_needed(one) for one in made))
 
     def check_bytes(self, size: int) -> None:
-        """Check the room for so many bytes; blocking.
-
-        Raises:
-            DomainError: the volume has no room for them.
-        """
+        """Raise DomainError if the disk has no room for `size` bytes. Blocking."""
         self._check_room(size)
 
     @property
     def people(self) -> PeopleView:
-        """The people and circles for whom one can publish."""
+        """Return the current view of the user's contacts and circles."""
         return self._people.view
 
     @property
@@ -197,12 +192,11 @@ class Publisher:
         return self._config.config.keep_metadata
 
     def described(self, captured: Captured) -> Captured:
-        """Add what a recording, a film or a document says of itself; blocking, for a thread of the caller."""
+        """Add the metadata and text extracted from an audio, video or document file. Blocking."""
         return described(captured, self._media)
 
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
-        """Make what `write` takes; blocking, for a thread of the caller. `epochs`: keys of the audiences that
-        are not public.
+        """Analyse and sign drafts for `write`. `epochs` has the key of each non-public audience. Blocking.
 
         Raises:
             CaptureError, DomainError: as `make` and `check_room` do.
@@ -217,7 +211,7 @@ class Publisher:
         return made
 
     def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
-        """Sign and seal; blocking, for a thread of the caller. `epoch`: of an audience that is not public.
+        """Sign a draft, and encrypt it with `epoch` unless it is public. Blocking.
 
         Raises:
             CaptureError: the file cannot be read. DomainError: the record would be invalid.
@@ -254,7 +248,7 @@ class Publisher:
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
-        """Sign another version's fields, with the lasting ones of a draft; otherwise as `make`."""
+        """Sign a version that reuses an existing `body`, with the draft's folder and editors. Blocking."""
         kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
         signed = self._sign(
             kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
@@ -264,8 +258,7 @@ class Publisher:
     async def write(
         self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
     ) -> None:
-        """Store what was made and has room, in one transaction, and announce it. `along` is done in the same
-        transaction."""
+        """Store signed drafts in one transaction and announce them. `along` runs in the same transaction."""
         now, near, files = self._env.now(), self._people.view.near, self._env.store.files
         large = [
             (cid, block)
@@ -328,10 +321,10 @@ class Publisher:
         hidden: Sequence[Insertion] = (),
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Outcome]:
-        """Write a record that has no payload: a profile, a vouch, a retraction.
+        """Sign, store and announce a record without content, such as a profile or a retraction.
 
-        `along` is done in the same transaction, so that neither is there without the other. `hidden` are the
-        comments that were taken out of its text, `extra` the fields of a kind that has no class.
+        `along` runs in the same transaction. `hidden` are the hidden comments removed from its text. `extra`
+        are further fields for the record.
         """
         # What was written into a circle can be taken back by somebody who has left it.
         has_left = kind == "retraction"
@@ -362,9 +355,9 @@ class Publisher:
         self._announce(records)
 
     async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
-        """Get the key that seals records for an audience now; make it and its grants if there is none.
+        """Get an audience's current encryption key. If there is none, create it and send it to the members.
 
-        `has_left`: a circle counts also if the user has left it or was removed.
+        With `has_left`, a circle that the user is no longer in gives its last key.
         """
         # Mostly there is one, and reading need not wait for what is being written.
         known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
@@ -385,7 +378,7 @@ class Publisher:
     def known_epoch(
         self, db: sqlite3.Connection, audience: str, *, has_left: bool = False
     ) -> EpochKey | None:
-        """Read the key that `epoch` gives; None where it has to be made."""
+        """Read an audience's current encryption key. Return None if it has yet to be created."""
         if name_in(audience) is not None:
             # Its epochs begin when its members change.
             return _circle_key(db, self._people.view, audience, has_left=has_left)
@@ -432,7 +425,7 @@ class Publisher:
         return self._env.store.read_now(lambda db: with_web_page_of(db, item, draft.replaces[0]))
 
     async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
-        """Seal the comments of texts for the user's own devices."""
+        """Sign the hidden comments of texts as records that only the user's devices can decrypt."""
         if not texts:
             return []
         epoch = await self.epoch(PRIVATE)
@@ -444,7 +437,7 @@ class Publisher:
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
     def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
-        """Date a version after those that stay current beside it, since readers see the newest."""
+        """Choose a timestamp later than the item's concurrent versions, since readers see the newest."""
         now = self._env.now()
         heads = self._env.store.read_now(lambda db: head_times(db, item))
         # Readers would hide a version that is further ahead.
@@ -495,7 +488,7 @@ class Publisher:
 def _circle_key(
     db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
 ) -> EpochKey | None:
-    """Get the key that the members of a named circle write under; None where it has to be made.
+    """Get the current encryption key of a named circle. Return None if it has yet to be created.
 
     Raises:
         DomainError: the user is not in the circle.

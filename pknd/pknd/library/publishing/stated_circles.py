@@ -1,4 +1,4 @@
-"""Circles and people that a text names as its audience."""
+"""Resolution of the circle or person that a text's front matter names as its audience."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.social.trust.view import PeopleView
 
 
 def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
-    """Give a text the audience that its fields name. It stays private if there is none of that name.
+    """Set a text's audience to the circle or person that it names. An unknown name leaves it private.
 
     A friend can give a circle or themselves any name, also one that old notes have. So a name counts only if
     the user has chosen it, has joined the circle, or has `asked` for that audience.
@@ -40,7 +40,7 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
 
 
 def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
-    """Why the user may not mean the audience that a name matches, and how to confirm it."""
+    """Return a reason and advice if the audience that matches a name may not be the one the user means."""
     if (person := only_member(audience)) is not None:
         name = _unconfirmed_petname(view, person)
         if name is None or name.casefold() != " ".join(stated.split()).casefold():

@@ -1,4 +1,4 @@
-"""Folders as users type them."""
+"""Validation of folder names that users type."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ _QUOTED_CHARS = 80
 
 
 def checked_folder(typed: str) -> str:
-    """Turn a typed folder into a path; an empty one is the top.
+    """Turn a typed folder name into a path. An empty name means the top folder.
 
     Raises:
-        DomainError: no folder can be called so.
+        DomainError: the name is invalid.
     """
     path = typed_path(typed)
     if (problem := path_problem(path)) is not None:

@@ -1,4 +1,4 @@
-"""New files of a text: signed first, named in the text by their ids, and stored once the text is accepted."""
+"""Links from a text to files uploaded with it: finding them, and replacing file names by item ids."""
 
 from __future__ import annotations
 
@@ -11,27 +11,27 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
 
 _STEM_BYTES, _SUFFIX_CHARS = 160, 16
-"""Of a name that every file system takes."""
+"""Length limits for a file name that every file system accepts."""
 _FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
 _EMBEDDING = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _WORDS_CHARS = 1000
 
 
 def file_name(link: FoundLink) -> str:
-    """Return the file that a link names, as it is written."""
+    """Return the file name in a link, exactly as written."""
     if link.form is LinkForm.WIKI:
         return link.target[2:-2].partition("|")[0].rstrip("\\ ")
     return link.target
 
 
 def names_in(text: str) -> set[str]:
-    """Collect all that the links of a text may call a file."""
+    """Collect the file names in a text's links, both as written and percent-decoded."""
     names = {file_name(link) for link in found_links(text)}
     return names | {unquote(name) for name in names}
 
 
 def embedded_names(text: str) -> list[str]:
-    """List the files that a text shows in place."""
+    """List the names of the files that a text embeds, such as its pictures."""
 
     def is_embedded(link: FoundLink) -> bool:
         if link.form is LinkForm.INLINE:
@@ -47,7 +47,7 @@ def hidden_names(text: str) -> set[str]:
 
 
 def with_ids(text: str, items: Mapping[str, str]) -> str:
-    """Replace the names of files by the ids of their items."""
+    """Replace the file names in a text's links by `pkn:` links to their items."""
     parts, at = [], 0
     for link in found_links(text):
         name, begin, end = file_name(link), link.begin, link.end
@@ -64,7 +64,7 @@ def with_ids(text: str, items: Mapping[str, str]) -> str:
 
 
 def embedded(name: str, item: str) -> str:
-    """Write the Markdown that shows a file."""
+    """Write the Markdown that embeds an item under a file name."""
     words = re.sub(r"[\\\[\]`*<]", r"\\\g<0>", name)
     return f"![{words}](pkn:{item})"
 

@@ -1,4 +1,4 @@
-"""The page behind a bookmark: fetched, read, and summed up in the record without being copied."""
+"""Fetching of a bookmark's web page. The record gets only an excerpt and a search sketch of it."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.records.lookup import get
 
 WEB_PAGE_TEXT_BYTES = 256 * 1024
-"""Text that is kept of a page: some 40,000 words, indexed in tens of milliseconds."""
+"""Limit on the text kept of a web page: some 40,000 words, indexed in tens of milliseconds."""
 _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
 """Large enough for a paper as PDF. The user waits for it."""
 _MARKUP_BYTES = 4 * 1024 * 1024
-"""Beginning of a page that is parsed; its tree takes some fifty times as much memory."""
+"""Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
 _LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
 _HTML = ("text/html", "application/xhtml+xml")
 _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
@@ -41,8 +41,7 @@ _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
 @value_class
 class WebPage:
-    """Result of a fetch. `problem` says why there is no text. `is_private`: the address led into a private
-    network."""
+    """Fetched web page. `problem` says why it has no text. `is_private`: it is on a private network."""
 
     title: str = ""
     text: str = ""
@@ -51,7 +50,7 @@ class WebPage:
 
 
 class WebPageFetcher:
-    """Fetcher of pages. A confined process of its own parses HTML; `media` reads PDFs."""
+    """Fetcher of web pages. It parses HTML in a sandboxed child process, and PDFs with `media`."""
 
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client
@@ -59,10 +58,10 @@ class WebPageFetcher:
         self._articles = MediaReader("articles")
 
     async def fetch(self, url: str) -> WebPage:
-        """Fetch and read a page.
+        """Fetch a web page and extract its title and text.
 
         Raises:
-            FetchError: it is no web address.
+            FetchError: the URL is not a web address.
         """
         host = web_address(url).host or ""
         is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
@@ -79,7 +78,7 @@ class WebPageFetcher:
         )
 
     def close(self) -> None:
-        """End the process."""
+        """End the child process that parses HTML."""
         self._articles.close()
 
     def _read(self, answer: Answer) -> Facts:
@@ -100,12 +99,12 @@ class WebPageFetcher:
 
 
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
-    """Take a feed's entry for its page. Addresses are left out: those of a paid feed hold a token."""
+    """Use a feed entry's text as its web page. Remove URLs, since those of a paid feed hold a token."""
     return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), WEB_PAGE_TEXT_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:
-    """Give an item the excerpt and the sketch of its page."""
+    """Give a bookmark the excerpt and the search sketch of its web page's text."""
     return replace(
         item,
         excerpt=clipped(excerpt_of(text, item.title), limits.EXCERPT_BYTES),
@@ -114,7 +113,7 @@ def with_web_page(item: Item, text: str) -> Item:
 
 
 def with_web_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
-    """Keep what an earlier version says of the page, unless the address has changed."""
+    """Copy the web page's excerpt and search sketch from an earlier version, unless the URL has changed."""
     held = get(db, version)
     before = None if held is None else held.record.body
     if not isinstance(before, Item) or before.page_sketch is None or before.url != item.url:

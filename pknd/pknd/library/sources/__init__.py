@@ -1,1 +1,1 @@
-"""Sources of items: the files, texts and addresses that they are published from."""
+"""Sources of items: the files, texts and URLs that they are published from."""

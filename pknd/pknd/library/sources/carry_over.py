@@ -1,7 +1,7 @@
-"""What was said of a file beside it, when it was published or edited, is said of its next version as well.
+"""Metadata that a file's next version inherits because the user set it outside the file.
 
-A file may say its title, kind, language, date and tags itself; then what it says now counts. So does what
-this program reads in it, where an earlier one read something else.
+The user may give a title, kind, language, date or tags when publishing or editing. These are kept when the
+file is published again. A value that the file itself states always takes its present value.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 
 _TITLED = ("text/markdown", "text/html")
-"""Texts of these types can say their title; of others it is the first line or the name."""
+"""Media types that can state a title. Other texts are titled by their first line or their file name."""
 _ANY_HEADING = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
-"""By which earlier programs called a text, though it may stand in code."""
+"""The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
 _HASHED_BYTES = 4 * 1024 * 1024
-"""Of an old content, again and again, to find out what its file said."""
+"""Limit on the bytes hashed while guessing which metadata the old file stated."""
 
 
 def carried(
@@ -48,8 +48,11 @@ def carried(
     digest: bytes,
     default_lang: str,
 ) -> Captured:
-    """A file as it is now, with what was said beside it. `came` is the version that came of the file,
-    `newest` the one to go on from, `digest` that of the file alone when it was published."""
+    """Add to a file the metadata that the user set outside it, such as a title given in the editor.
+
+    `came` is the version last published from the file, and `digest` the file's digest at that time. `newest`
+    is the version that the next one follows.
+    """
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
         return captured
@@ -78,7 +81,7 @@ def carried(
 
 
 def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Captured | None:
-    """Capture the stored content of a text, without the front matter that it had; None for other contents."""
+    """Parse the stored text of a version, which lacks its front matter. Return None if it is not a text."""
     item = record.body
     payload = item.payload if isinstance(item, Item) else None
     if (
@@ -96,8 +99,7 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
 
 
 def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
-    """What a file said by itself when it was published, as the program of then read it: whatever has its
-    digest. None where nothing has."""
+    """Guess the metadata that a file stated when it was published, by trying until `digest` matches."""
     tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
     for number, one in enumerate(_readings(old, came, item)):
         if number >= tries:
@@ -108,7 +110,7 @@ def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: byte
 
 
 def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
-    """What a file may have said, of which a version has more: the likeliest first."""
+    """Yield the combinations of metadata that the old file may have stated, the likeliest first."""
     media_type = old.media_type if item.payload is None else item.payload.type
     text = old.text or ""
     heading = _ANY_HEADING.search(text)
@@ -139,7 +141,7 @@ def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
 
 
 def _says_all(alone: Captured, came: Record, item: Item) -> bool:
-    """Whether a version has nothing that its file did not say."""
+    """Tell whether a version has exactly the title, kind, tags and date that its file stated."""
     return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
         item.title,
         came.kind,
@@ -153,7 +155,7 @@ def _plain(title: str) -> str:
 
 
 def _given_language(old: Captured, item: Item, default_lang: str) -> str | None:
-    """The language of a version, unless it was found by reading."""
+    """Return a version's language if the user set it, and None if it was detected from the text."""
     if old.text is None or item.lang is None:
         return item.lang
     found = guess_language(

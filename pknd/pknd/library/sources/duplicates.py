@@ -1,4 +1,4 @@
-"""Files that became two items, because two machines imported them before they met."""
+"""Duplicate items, made when two of the user's machines imported the same file before they synced."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 @value_class
 class _Pair:
-    """The version that a file has here, and one of another item with the same name, size and audience."""
+    """Suspected duplicate: a local file's version, and another item with the same name, size and audience."""
 
     source: Source
     here: Record
@@ -34,9 +34,9 @@ class _Pair:
 
 
 class DuplicateItems:
-    """Finder and remover of duplicates.
+    """Service that finds and retracts duplicate items.
 
-    It acts only on request: a comment on the retracted copy may still be on its way.
+    It acts only on request, since a comment on the retracted copy may still be in transit.
     """
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:
@@ -44,7 +44,7 @@ class DuplicateItems:
         self._publisher = publisher
 
     async def duplicates(self, request: DuplicatesRequest) -> AsyncGenerator[Progress | Duplicates, None]:
-        """List the duplicates, or retract this machine's copies and let their files continue the others."""
+        """List the duplicates. On request, retract the local copies and point their files at the others."""
         store = self._env.store
         alike, found = await store.read(lambda db: list(self._alike(db))), []
         paired: set[Cid] = set()

@@ -1,4 +1,4 @@
-"""Files that items were published from, and whether they are still the same."""
+"""Matching of files to the items published from them, and digests that tell whether a file has changed."""
 
 from __future__ import annotations
 
@@ -32,25 +32,27 @@ from pknd.storage.store.sources.source_files import (
 )
 
 SHARED_WITH_PLACE = b"place"
-"""In place of the digest of a picture that an earlier program shared with its place. It counts as changed."""
+"""Fake digest that forces republishing a picture that an earlier release shared with its location."""
 ADDED_TO = b"bookmark"
-"""In place of the digest of a bookmark to which an export of another program adds tags or a note."""
+"""Marker stored as the digest of an existing bookmark to which an import adds tags or a note."""
 _DIGEST_BYTES = 16
 _SHORT_DIGEST_BYTES = 8
 _TELLING_BYTES = 64
-"""Two files with less in them may well be the same by chance."""
+"""Two files with fewer bytes than this may be equal by chance."""
 
 
 def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> SourceFile:
-    """Describe a captured file as its source is noted; raises OSError if the file is missing."""
+    """Build a file's entry for the source table: path, digests and names. Raises OSError if it is missing."""
     return SourceFile(path, digest_of(path, captured), _content_of(path, captured), tuple(names))
 
 
 def source_of(
     db: sqlite3.Connection, file: SourceFile, taken: Collection[Path] = frozenset()
 ) -> Source | None:
-    """Find the item that a file was published as, at its path or at its earlier one. `taken` are places whose
-    item another file continues."""
+    """Find the item that a file was published as, even if the file was moved or renamed since.
+
+    `taken` are old paths that other files have already been matched to.
+    """
     known = source_at(db, file.path) or _replaced_elsewhere(db, file)
     if known is not None:
         return known
@@ -69,7 +71,7 @@ def source_of(
 
 
 def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
-    """Follow a move by another machine, whose retraction arrived before the new item."""
+    """Find a file's new item after another machine changed its audience, if the retraction arrived first."""
     for old in retracted_sources(db, file):
         if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
             return Source(old.file, new, first_held(db, new))
@@ -77,14 +79,14 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether the file of a source may be the one at `path` now."""
+    """Tell whether the file recorded in `source` may have been moved to `path`."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
         return False
     return not os.path.lexists(source.path) or canonical(source.path) == path
 
 
 def _likeness(one: Path, other: Path) -> tuple[bool, int]:
-    """Compare two paths from their end."""
+    """Score two paths by how alike they are: the same file name, then the number of equal trailing parts."""
     alike = 0
     for mine, theirs in zip(reversed(one.parts), reversed(other.parts), strict=False):
         if mine != theirs:
@@ -94,7 +96,7 @@ def _likeness(one: Path, other: Path) -> tuple[bool, int]:
 
 
 def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
-    """Find the file whose next change becomes a version of an item."""
+    """Find the existing file that an item is published from, if there is one."""
     # A file that was renamed has left its earlier names.
     return next((one for one in paths_of(db, {item})[item] if os.path.lexists(one)), None)
 
@@ -102,7 +104,7 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 def note_on_edit(
     db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
-    """Tell the user that the file of an edited item may replace the edit; `given` is the file of the edit."""
+    """Tell the user how an edit fares when the item's source file changes. `given` is the edit's own file."""
     path = file_of(db, item)
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
@@ -112,7 +114,7 @@ def note_on_edit(
 
 
 def is_here(db: sqlite3.Connection, held: Held) -> bool:
-    """Tell whether the content of a version is still on this machine."""
+    """Tell whether the content of a version is completely stored on this machine."""
     item = held.record.body
     return not isinstance(item, Item) or item.payload is None or is_complete(db, held.rowid)
 
@@ -125,15 +127,14 @@ def note_on_import(item: Cid) -> str:
 
 
 def note_on_place(item: Cid) -> str:
-    """Tell the user that an earlier version still has the place."""
+    """Tell the user that an earlier version of a picture still contains its GPS location."""
     return Notice(
         "its earlier version still names the place", NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
     )
 
 
 def digest_of(path: Path, captured: Captured) -> bytes:
-    """Digest all that must be the same for a file to be unchanged: fields, and content or (in place) size and
-    time."""
+    """Hash a file's metadata and content to detect changes. For a file read in place, use size and mtime."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if captured.media_type in ONCE_PLAIN_TEXT:
         # As earlier releases digested it, so that a retracted mail does not count as a changed file.
@@ -159,14 +160,16 @@ def digest_of(path: Path, captured: Captured) -> bytes:
 
 
 def digest_of_content(data: bytes) -> bytes:
-    """Digest a content, to recognise it in another place. A short content has a short digest, which
-    identifies it only together with the name of the file."""
+    """Hash a file's content, to recognise the file after it has moved.
+
+    A short content gets a short digest, which identifies it only together with the file name.
+    """
     size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
     return blake2b(data, digest_size=size).digest() if data else b""
 
 
 def digest_of_state(size: int, mtime_ns: int) -> bytes:
-    """Digest the state of a file that stays in its place."""
+    """Hash the size and mtime of a file that is read in place rather than copied into the store."""
     return blake2b(_state(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
 
 

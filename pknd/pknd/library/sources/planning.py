@@ -1,6 +1,6 @@
-"""The next version of a file: for whom it is, whether there is anything to write, and what it goes on from.
+"""Planning of a file's next version: its audience, whether it has changed, and which versions it replaces.
 
-`pkn publish`, `pkn import` and the links that are written after an import all ask here.
+`pkn publish` and `pkn import` both use it.
 """
 
 from __future__ import annotations
@@ -42,16 +42,19 @@ from pknd.storage.store.records.lookup import get, notices_before, versions
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = "as before"
-"""The reason for an audience that only an earlier version gives."""
+"""Reason shown to the user when a file keeps the audience of its earlier version."""
 SAVED = "pkn wrote it from items with fewer readers"
 
 
 @value_class
 class Readers:
-    """For whom a file is meant: `asked` for by the request, `stated` by its text with the `reason`, at `most`
-    those who may read a note that shows it; `default` where nobody says it. `keeps`: without a stated one an
-    item keeps its audience, whatever is asked for. `saved`: pkn wrote it from items for these readers.
-    `widen`: the user has said yes to more readers than it had."""
+    """All inputs that decide a file's audience.
+
+    `asked` is the request's audience. `stated` is the one in the file's text, explained by `reason`.
+    `default` applies without either. `most` are the audiences of the notes that embed the file, an upper
+    limit. `saved` is another limit: the audience of the items that pkn wrote this file from. With `keeps`, an
+    existing item ignores `asked`. With `widen`, the user has agreed to add readers.
+    """
 
     default: str
     asked: str | None = None
@@ -64,7 +67,7 @@ class Readers:
     people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """Decide the audience of a file that was for `before`, and why it is not the requested one."""
+        """Return a file's audience, and why it is not the requested one. `before` is its last audience."""
         found, why = self.wanted(before)
         if before is None or self.widen or not widens(before, found, self.people):
             return found, why
@@ -73,10 +76,10 @@ class Readers:
         return before, AS_BEFORE
 
     def wanted(self, before: str | None) -> tuple[str, str]:
-        """Find what `audience` gives once the user has said yes.
+        """Decide a file's audience and the reason, assuming that the user agrees to add readers.
 
         Raises:
-            DomainError: an audience that does not exist.
+            DomainError: the audience does not exist.
         """
         wished = self.asked or self.default
         is_kept = self.keeps and self.stated is None and before is not None
@@ -94,11 +97,11 @@ class Readers:
 
 @value_class
 class Plan:
-    """What is to become of a file.
+    """Decision on how to publish one file.
 
-    `source` is what it was published as, at its place or before it was moved; `before` the version that the
-    next one goes on from, None for a new item; `left` the item that stays with another audience. `is_same`:
-    there is nothing to write.
+    `source` records its last publication, perhaps under another path. `before` is the version that the next
+    one follows, or None for a new item. `left` is the old item's audience if the audience changes. `is_same`
+    means that there is nothing to write.
     """
 
     file: SourceFile
@@ -111,17 +114,17 @@ class Plan:
 
     @property
     def moved_from(self) -> Path | None:
-        """Where the file lay before."""
+        """Return the file's previous path, or None if it has not moved."""
         return None if self.source is None or self.source.path == self.file.path else self.source.path
 
     def left_item(self) -> LeftItem | None:
-        """The item that stays as it is, as the user is told of it."""
+        """Describe for the user the old item that an audience change leaves behind, if there is one."""
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
 
     as_page: bool = False
-    """A note becomes a page."""
+    """Whether to publish a note as a wiki page."""
 
 
 def plan_file(
@@ -132,13 +135,13 @@ def plan_file(
     *,
     traces: bool = False,
 ) -> Plan:
-    """Plan a file that was published as `source`. `traces`: it is to have what a camera wrote into it.
+    """Plan how to publish a file that was last published as `source`. `traces` keeps camera metadata.
 
-    Without a word about who may read it, it stays for those for whom it was published. What its text says, or
-    what the notes say that show it, can make them fewer.
+    The file keeps its audience unless another is requested. Its own text, or the notes that embed it, can
+    narrow the audience.
 
     Raises:
-        DomainError: an audience that does not exist.
+        DomainError: the audience does not exist.
     """
     held = None if source is None else get(db, source.record)
     if source is None or held is None or not isinstance(held.record.body, Item):
@@ -163,7 +166,7 @@ def plan_file(
 
 
 def _lacks_traces(item: Item, path: Path) -> bool:
-    """Whether the content is a picture or a film without what its camera wrote into it."""
+    """Tell whether a picture or video was published without the camera metadata that its file has."""
     payload = item.payload
     if payload is None or not payload.type.startswith(("image/", "video/")):
         return False
@@ -173,7 +176,7 @@ def _lacks_traces(item: Item, path: Path) -> bool:
 def next_version(
     db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
 ) -> tuple[Draft, str | None]:
-    """The draft of a plan, without its links, and what there is to say of it."""
+    """Draft the version that a plan calls for, without its links. Also return any notice for the user."""
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
     if plan.left is not None and plan.source is not None:
         left = get(db, plan.source.record)
@@ -213,7 +216,7 @@ def next_version(
 
 
 def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
-    """Plan that a note becomes a page, also if its file is unchanged."""
+    """Change a plan so that a note becomes a wiki page, even if its file is unchanged."""
     if plan.before is None:
         return replace(plan, as_page=True)
     held = get(db, plan.before)
@@ -222,11 +225,11 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
-    """Name the versions that a file's next one replaces, if edits are to stay current beside it."""
+    """List the versions that a file's next version replaces. Edits made in pkn are left out, to be merged."""
     found, came = versions(db, source.item), get(db, source.record)
     if came is None or (stored := stored_text(db, files, came.record)) is None:
         return replaced_by(found, [source.record])
-    # After a drop or a move the source names a version that may have edits that the file lacks.
+    # After a drop or an audience change, the source's version may have edits that the file lacks.
     dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
     if dropped and digest_of_content(stored.data or b"") != source.file.content:
         return (_base_before_audience_change(db, files, source) or min(dropped),)
@@ -237,7 +240,7 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find a file's last text among the versions that a move left behind. A notice stands for a lost one."""
+    """Find the version with a file's last text from before an audience change, or else its redirect."""
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
         stored = stored_text(db, files, one.record)
@@ -249,7 +252,7 @@ def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, sour
 def _added_to(
     db: sqlite3.Connection, files: BlockFiles, before: Record, captured: Captured, *, title: str
 ) -> tuple[Captured, str | None]:
-    """Keep the note that a bookmark had before, and its title unless that is only the address."""
+    """Merge an imported bookmark with the existing one, keeping the old note and any real title."""
     old, text, note = "", captured.text or "", None
     if isinstance(before.body, Item):
         try:
@@ -269,8 +272,7 @@ def _added_to(
 
 
 def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
-    """Whether the version of an unchanged file lacks any of these links. One that was edited since has the
-    links of its own text."""
+    """Tell whether the unedited version of an unchanged file lacks any of these link targets."""
     if not plan.is_same or plan.source is None or plan.before != plan.source.record:
         return False
     held = get(db, plan.before)
@@ -278,8 +280,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
 
 
 def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
-    """The next version of an unchanged file, with all its links and nothing else changed; None where it lacks
-    none."""
+    """Draft a version of an unchanged file that only adds the missing link targets, if there are any."""
     held = None if plan.before is None else get(db, plan.before)
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None

@@ -1,4 +1,4 @@
-"""Publishing a file, a text or a bookmark; publishing it again changes nothing."""
+"""Preparation of a request to publish a file, a text or a bookmark. Repeating the request changes nothing."""
 
 from __future__ import annotations
 
@@ -50,8 +50,10 @@ from pknd.storage.store.store import Store
 
 @value_class
 class Given:
-    """Content of a request with the fields that it names. For a file also how it was read, and its content
-    without those fields."""
+    """Content of a publish request, with the request's title, tags and other fields applied.
+
+    For a file, `file` has its path and digests, and `alone` its content without the request's fields.
+    """
 
     captured: Captured
     file: SourceFile | None = None
@@ -61,7 +63,7 @@ class Given:
 
 @value_class
 class ToWrite:
-    """Item to write, with notices for the user."""
+    """Result of planning when there is a draft to write, with notices for the user."""
 
     draft: Draft
     notes: tuple[str, ...] = ()
@@ -69,8 +71,10 @@ class ToWrite:
 
 @value_class
 class Unchanged:
-    """Version that has all of the request already. `moved`: the old and new place of its file. `returned`:
-    the file of an item that came back from friends."""
+    """Result of planning when an existing version already matches the request.
+
+    `moved` is the file's old and new path. `returned` pairs the file with an own item received from peers.
+    """
 
     record: Record
     moved: tuple[Path, Path] | None = None
@@ -79,10 +83,10 @@ class Unchanged:
 
 
 def capture_given(request: PublishRequest) -> Given:
-    """Read the content that a request names; blocking.
+    """Read the file, text or URL that a request gives. Blocking.
 
     Raises:
-        DomainError: not exactly one thing is given, it cannot be read, or a field cannot be.
+        DomainError: not exactly one is given, it cannot be read, or a field is invalid.
     """
     given = [part for part in (request.path, request.text, request.url) if part is not None]
     if request.path is not None and len(given) == 1:
@@ -107,7 +111,7 @@ def _with_circles(given: Given, view: PeopleView, asked: str | None) -> Given:
 
 
 def _copied(captured: Captured) -> Captured:
-    """A captured file whose content is at hand."""
+    """Load a file's bytes into memory, so that the item no longer depends on the file."""
     data = captured.data
     if captured.path is not None:
         if captured.size > MOST_COPIED_BYTES:
@@ -129,8 +133,7 @@ def prepare(
     default: str,
     is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
-    """Capture, plan, and sign unless the audience needs a new key first. Blocking. One thread does all
-    steps, because on a busy machine each thread waits for its turn."""
+    """Read, plan and sign a publish request. Skip signing if the audience needs a new key first. Blocking."""
     given = replace(
         _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
     )
@@ -269,7 +272,7 @@ def _bookmark_again(
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
-    """Say what a bookmark for another audience lacks. It is not copied: it was written for other readers."""
+    """Tell the user that a bookmark's copy for another audience lacks the note and tags of the original."""
     lacks = []
     if before.payload is not None and not new.text:
         lacks.append("note")
@@ -283,14 +286,14 @@ def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
 
 
 def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captured:
-    """Give a bookmark the language of its page, and its title unless the user chose one."""
+    """Give a bookmark the language of its web page, and that page's title unless the user chose one."""
     if web_page.title and captured.title == address_title(captured.url or ""):
         captured = replace(captured, title=web_page.title)
     return replace(captured, lang=guess_language(web_page.text, default_lang)) if web_page.text else captured
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
-    """Say why a bookmark is not shared; None if it may be, or if the user named its readers."""
+    """Return the reason to keep a bookmark private. None if there is none, or the user named an audience."""
     if request.audience is not None or given.captured.audience is not None:
         return None
     return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")
@@ -305,7 +308,7 @@ def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:
 
 
 def _says_all(record: Record, request: PublishRequest) -> bool:
-    """Tell whether a version has the fields that a request gives."""
+    """Tell whether a version already has the title, tags and other fields that a request gives."""
     item = record.body
     return (
         isinstance(item, Item)
@@ -340,6 +343,6 @@ def given_language(given: str | None) -> str | None:
 
 
 def title_from(text: str) -> str:
-    """Make a title of a text's first line."""
+    """Make a title from the first line of a text."""
     first = first_line(without_comments(text), strip="#") or "Untitled"
     return first if len(first) <= 80 else first[:79] + "…"

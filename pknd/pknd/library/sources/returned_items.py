@@ -1,4 +1,4 @@
-"""Own items that came from friends or other devices: which file each of them was published from."""
+"""Matching of local files to the user's own items that were received from peers."""
 
 from __future__ import annotations
 
@@ -21,15 +21,16 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 
 
 class ReturnedItems:
-    """Own items that no file is noted for, of a home that lost its database or is one of several.
+    """Matcher of files to the user's own items that have no recorded source file.
 
-    `found` are the files that were met again, each with its item.
+    Such items exist after the database was lost, or when the user has several machines. `found` collects the
+    matches.
     """
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self.found: list[Source] = []
         self._rows: dict[int, list[int]] = {}
-        """By the size of their content, as far as no file had that size."""
+        """Row ids of the candidates by content size. They are loaded once a file has that size."""
         self._named: dict[tuple[int, str | None], list[Record]] = {}
         self._me = me
         self._taken: set[Cid] = set()
@@ -49,8 +50,7 @@ class ReturnedItems:
                 self._rows.setdefault(length, []).append(row)
 
     def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
-        """The item with the name and exactly the content of a file, once; of several the one of its title.
-        Reads and hashes the file where an item has its size, so for a thread."""
+        """Claim the item with a file's name and content, preferring one with its title. Blocking."""
         if not self._rows and not self._named:
             return None
         alike = [record for size in content_sizes(captured) for record in self._with(db, size, captured.name)]
@@ -68,7 +68,7 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Go on from the current version of a changed file, if another machine has published that change."""
+        """Match a changed file to a newer version, if another own machine published the same change."""
         if self._is_shared and source.digest != file.digest and source.path == file.path:
             found = versions(db, source.item)
             # Where edits are kept, a merge has replaced the file's version at once.
@@ -84,7 +84,7 @@ class ReturnedItems:
         return source
 
     def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
-        """List the items that have a content of so many bytes, and the name."""
+        """List the candidates with this content size and file name."""
         for row in self._rows.pop(size, ()):
             held = get_row(db, row)
             if held is not None and isinstance(held.record.body, Item):
@@ -113,7 +113,7 @@ def _says_the_same(record: Record, captured: Captured) -> bool:
 
 
 def has_content(record: Record, captured: Captured) -> bool:
-    """Tell whether a version has exactly the content of a file; reads and hashes it."""
+    """Tell whether a version has exactly the content of a file. This reads and hashes the file."""
     item = record.body
     if not isinstance(item, Item) or (payload := item.payload) is None:
         return False
