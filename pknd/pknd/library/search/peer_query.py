@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from hashlib import blake2b
 
@@ -98,7 +98,7 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 
 async def ask_peer(
     env: Environment, link: PeerLink, message: m.Ask, *, timeout_s: float
-) -> AsyncIterator[tuple[list[PeerHit], bool]]:
+) -> AsyncGenerator[tuple[list[PeerHit], bool], None]:
     """Give a peer's answer in up to two parts, each with whether another may follow.
 
     The first part is from its own disk, the second from its peers. Records that are missing here are fetched

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut, Finished, TopChanged
 from pkn_protocol.search.filters import TypedFilters, split_filters
-from pkn_protocol.search.patience import PeerCandidate
+from pkn_protocol.search.patience import NOBODY_YET_MS, PeerCandidate
 from pkn_protocol.search.query import BadQuery, EmptyQuery, sent_part
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.base import log
@@ -36,6 +36,7 @@ from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_
 from pknd.library.search.query_filters import wanted_by
 from pknd.library.search.results import Findings, Presenter, Shown
 from pknd.library.search.second_try import with_second_try
+from pknd.library.search.silences import Silences
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
@@ -89,7 +90,7 @@ class Queries:
         self._text_of = texts.of
         self._holders = holders
         self._incoming = PeerAnswers(env, config, people, fetcher.withheld)
-        self._silences: dict[DeviceId, int] = {}
+        self._silences = Silences()
         self._slow: set[DeviceId] = set()
 
     async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
@@ -116,15 +117,26 @@ class Queries:
         if candidates:
             # Where nobody is asked the final one follows at once.
             yield QueryUpdate(await self._result(request, state, fan, began, first), final=False)
-        effects = fan.start(candidates, self._env.monotonic() * 1000)
+        heard: set[DeviceId] = set()
+
+        async def ask(device: DeviceId, budget: Budget) -> None:
+            async with aclosing(self._ask(device, state, budget, request, query_id)) as parts:
+                async for found, more in parts:
+                    if found is not None:
+                        heard.add(device)
+                        self._silences.heard(device)
+                    if fan.finished:
+                        return
+                    await inbox.put((device, found, more))
+
+        asked_ms = self._env.monotonic() * 1000
+        effects = fan.start(candidates, asked_ms)
         try:
             while True:
                 for effect in effects:
                     match effect:
                         case AskPeer(device, budget):
-                            tasks[device] = asyncio.create_task(
-                                self._ask(device, state, budget, request, query_id, inbox)
-                            )
+                            tasks[device] = asyncio.create_task(ask(device, budget))
                         case TopChanged():
                             yield QueryUpdate(await self._result(request, state, fan, began), final=False)
                         case Finished(all_answered):
@@ -133,11 +145,15 @@ class Queries:
                     break
                 effects = await self._next(fan, state, inbox, began, request)
         finally:
+            fan.stop()
+            # A later answer would be too late for any query.
+            left_ms = asked_ms + NOBODY_YET_MS - self._env.monotonic() * 1000
+            for device in (tasks.keys() - heard) & set(fan.silent()):
+                if self._silences.missed(device, tasks[device], left_ms / 1000):
+                    del tasks[device]
             for task in tasks.values():
                 task.cancel()
             await asyncio.gather(*tasks.values(), return_exceptions=True)
-            for device in fan.silent():
-                self._silences[device] = self._silences.get(device, 0) + 1
             self._slow -= fan.slow.keys()
             self._slow |= {device for device, slow in fan.slow.items() if slow}
         last = first if alone or not (fan.asked or state.understood.meant) else None
@@ -298,7 +314,7 @@ class Queries:
                     promise.get(author, 0.0),
                     unknown=author not in view.distances or not self._is_in_step(device),
                     rtt_ms=link.rtt_ms,
-                    silences=self._silences.get(device, 0),
+                    silences=self._silences.counts[device],
                     confirms=author in confirming,
                     slow=device in self._slow,
                 )
@@ -312,8 +328,8 @@ class Queries:
         budget: Budget,
         request: QueryRequest,
         query_id: bytes,
-        inbox: _Inbox,
-    ) -> None:
+    ) -> AsyncGenerator[tuple[list[PeerHit] | None, bool], None]:
+        """Give each part of a peer's answer, and whether more may follow. None means that it failed."""
         link = self._network.links.get(device)
         if link is not None and state.sent is not None:
             everybody = (self._env.keys.device, *self._network.links)
@@ -327,14 +343,14 @@ class Queries:
                 seen=tuple(sorted(seen_hash(one, query_id) for one in everybody)),
             )
             try:
-                async for part, more in ask_peer(
-                    self._env, link, message, timeout_s=request.timeout_ms / 1000
-                ):
-                    await inbox.put((device, part, more))
+                answer = ask_peer(self._env, link, message, timeout_s=request.timeout_ms / 1000)
+                async with aclosing(answer):
+                    async for part in answer:
+                        yield part
                 return
             except (LinkClosed, TimeoutError) as error:
                 log.event("query.unanswered", LogLevel.DEBUG, device=device.hex()[:16], error=str(error))
-        await inbox.put((device, None, False))
+        yield None, False
 
     async def _next(
         self,
@@ -356,7 +372,6 @@ class Queries:
         now = self._env.monotonic() * 1000
         if found is None:
             return [*fan.failed(device, now)]
-        self._silences.pop(device, None)
         scores = await self._incoming.scored(state, found)
         fan.confirm(state.unconfirmed_authors(request.limit))
         return [*fan.answered(device, scores, now, more=more)]
