@@ -55,7 +55,7 @@ class Daemon:
         storage, env = self.storage, self.storage.env
         self.social = social = await open_social(storage)
         self.network = network = await open_network(storage, social)
-        self.library = library = LibraryWing(storage, social, network, self._stop)
+        self.library = library = LibraryWing(storage, social, network)
         self.faces = faces = FacesWing(storage, social, network, library, lambda: services)
         self.transfer = transfer = TransferWing(storage, social, network, library, faces.browser.site)
         services: Services = self._services()

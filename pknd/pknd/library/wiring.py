@@ -40,9 +40,7 @@ from pknd.storage.wiring import StorageWing
 
 
 class LibraryWing:
-    def __init__(
-        self, storage: StorageWing, social: SocialWing, network: NetworkWing, stop: asyncio.Event
-    ) -> None:
+    def __init__(self, storage: StorageWing, social: SocialWing, network: NetworkWing) -> None:
         env, config, people = storage.env, storage.config, social.people
         channel, sync, fetcher = network.channel, network.sync, network.fetcher
         self._people, self._network = people, network
@@ -68,7 +66,7 @@ class LibraryWing:
         self.shared = SharedItems(env, people)
         responder = Responder(env, people, channel, sync, fetcher.withheld)
         self.peer_handlers = PeerHandlers(
-            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, stop
+            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met
         )
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)

@@ -33,7 +33,6 @@ class PeerHandlers:
     answer: Callable[[Link, m.Ask], AsyncIterator[m.Answers]]
     passed_on: PassedOn
     met: Callable[[Link], Awaitable[None]]
-    stop: asyncio.Event
 
     def refusal(self, peer: PeerAuthenticated) -> str | None:
         if self.people.view.trust(peer.author) is Trust.BLOCKED:
@@ -126,5 +125,4 @@ class PeerHandlers:
         self.wing.dialer.lost(link.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.ended(link)
         self.wing.clocks.gone(link.peer.device)
-        if not self.stop.is_set():
-            self.wing.late_writes.begin(self.wing.directory.note_end(link))
+        self.wing.late_writes.begin(self.wing.directory.note_end(link))

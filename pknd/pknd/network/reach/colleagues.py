@@ -68,7 +68,9 @@ class ColleagueAddresses:
             self._heard[link] = message
 
     def forget(self, link: Link) -> None:
-        self._agreed.pop(link, None)
+        """Act on the last messages of a connection that has ended."""
+        if link in self._agreed:
+            self._list(link, agreed=self._agreed.pop(link))
         self._take(link, self._heard.pop(link, m.Present()))
 
     def review(self) -> None:
@@ -76,11 +78,14 @@ class ColleagueAddresses:
         for link, present in self._heard.items():
             self._take(link, present)
         for link, agreed in self._agreed.items():
-            listener = link.address, (link.remote[1] if link.outbound else link.peer.port) or 0
-            if agreed and self.shares_with(link) and is_beside(listener, link.address):
-                keep_newest(self._memory.listed, contact_of(link.peer), listener)
-            else:
-                self._memory.listed.pop(contact_of(link.peer), None)
+            self._list(link, agreed=agreed)
+
+    def _list(self, link: Link, *, agreed: bool) -> None:
+        listener = link.address, (link.remote[1] if link.outbound else link.peer.port) or 0
+        if agreed and self.shares_with(link) and is_beside(listener, link.address):
+            keep_newest(self._memory.listed, contact_of(link.peer), listener)
+        else:
+            self._memory.listed.pop(contact_of(link.peer), None)
 
     def dial_due(self, now: float) -> float | None:
         """Give the dialer the next named colleague, and return the seconds until another is due."""

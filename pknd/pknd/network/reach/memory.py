@@ -31,11 +31,12 @@ class Memory:
         """Addresses that colleagues have named."""
         self._unpunchable: dict[DeviceId, int] = {}
         self._env = env
-        self._saved = self._encoded()
+        self._saved: bytes | None = None
+        """None until the facts are loaded. A write before that would erase them."""
 
     async def load(self) -> None:
         saved = await self._env.store.read(lambda db: get_setting(db, _KEY))
-        self._saved = saved or self._saved
+        self._saved = saved or self._encoded()
         found: dict[str, Any] = json.loads(self._saved)
         self.guests = [_author(guest) for guest in found.get("guests", ())]
         self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
@@ -46,7 +47,9 @@ class Memory:
 
     async def save(self) -> None:
         """Write what has changed."""
-        if (encoded := self._encoded()) != self._saved:
+        if self._saved is not None and (encoded := self._encoded()) != self._saved:
+            # The write happens even if this call is cancelled.
+            self._saved = b""
             await self._env.store.write(lambda db: put_setting(db, _KEY, encoded))
             self._saved = encoded
 

@@ -106,6 +106,8 @@ class Reach:
 
     async def stop(self) -> None:
         await self._tasks.stop()
+        # As a task, so that a full disk is logged and the daemon goes on closing.
+        await asyncio.wait([self._tasks.begin(self.memory.save())])
 
     def people_changed(self) -> None:
         self._wake.set()
