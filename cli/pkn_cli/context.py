@@ -83,6 +83,10 @@ class App:
         """Print a line on stdout. Foreign text in it must be harmless already."""
         click.echo(text)
 
+    def say_ready(self) -> None:
+        """Print the line of `--ready`."""
+        click.echo('{"ready": true}' if self.json else "ready")
+
     def advise(self, text: str) -> None:
         """Print a sentence on stdout, wrapped on a terminal."""
         click.echo(wrapped_for(sys.stdout, harmless(text)))

@@ -55,6 +55,12 @@ def plain_filters() -> _Decorator:
     )
 
 
+def ready() -> _Decorator:
+    """Add --ready to a command that runs until Ctrl-C. Scripts that do not ask for the line never get it."""
+    text = 'First print "ready" (with --json: {"ready": true}). Nothing is missed from then on.'
+    return _all(click.option("--ready", is_flag=True, help=text))
+
+
 def since(help_text: str) -> _Decorator:
     return _all(click.option("--since", callback=_moment, metavar="WHEN", help=help_text))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager, closing
 from dataclasses import fields, is_dataclass
 from typing import Any
@@ -41,10 +41,17 @@ class Caller(Transport):
             return dict(deque(self.lines(route, request), maxlen=1)[0][STREAM_KEY[route.last]])
 
     def events(
-        self, route: Stream[Request, Any, Event], request: Request | None = None
+        self,
+        route: Stream[Request, Any, Event],
+        request: Request | None = None,
+        *,
+        ready: Callable[[], object] | None = None,
     ) -> Generator[Event, None, None]:
-        """Yield what each line of a stream carries. Closing the iterator ends the daemon's work."""
-        with self._errors(), closing(self.lines(route, request)) as lines:
+        """Yield what each line of a stream carries. Closing the iterator ends the daemon's work.
+
+        `ready` is called before the first line. The stream misses nothing that happens from then on.
+        """
+        with self._errors(), closing(self.lines(route, request, ready=ready)) as lines:
             for line in lines:
                 if not route.events:
                     yield read(route.reply, line)
@@ -53,15 +60,19 @@ class Caller(Transport):
                     yield read(shape, value) if is_dataclass(shape) else value
 
     def lines(
-        self, route: Stream[Request, Any, Any], request: Request | None = None
+        self,
+        route: Stream[Request, Any, Any],
+        request: Request | None = None,
+        *,
+        ready: Callable[[], object] | None = None,
     ) -> Generator[JsonObject, None, None]:
-        """Yield the lines of a stream as they were received."""
+        """Yield the lines of a stream as they were received. `ready`: as in `events`."""
         if not hasattr(route, "events"):
             raise TypeError(f"{route} is no stream; use call()")
         seconds = _SLOW_SECONDS if route.slow else STREAM_SECONDS if route.last else None
         with self._errors():
             line: JsonObject = {}
-            for line in self.stream(*_encoded(route, request), seconds=seconds):
+            for line in self.stream(*_encoded(route, request), seconds=seconds, ready=ready):
                 yield line
             if route.last and line.get("event") != route.last:
                 raise Error(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 
 from pkn_client.calls import Caller
 from pkn_client.errors import Error
@@ -44,13 +44,20 @@ class Client(Caller):
         return self.call(PEERS)
 
     def news(
-        self, *, follow: bool = False, mark_seen: bool = False, circle: str | None = None
+        self,
+        *,
+        follow: bool = False,
+        mark_seen: bool = False,
+        circle: str | None = None,
+        ready: Callable[[], object] | None = None,
     ) -> Generator[NewsLine, None, None]:
         """Yield a line for each new item. `follow`: then wait for more.
 
         `mark_seen`: lines stop being news, also for the user, once the loop has handled their whole batch.
+        `ready`: as in `events`.
         """
-        for batch in self.events(FOLLOW_NEWS, NewsFilter(MOST_LINES, bundle=False, circle=circle)):
+        wanted = NewsFilter(MOST_LINES, bundle=False, circle=circle)
+        for batch in self.events(FOLLOW_NEWS, wanted, ready=ready):
             yield from batch.lines
             if mark_seen and batch.lines:
                 self.call(MARK_SEEN, SeenRequest(batch.upto, circle))

@@ -133,6 +133,7 @@ class Transport:
         body: JsonObject | None = None,
         *,
         seconds: float | None = STREAM_SECONDS,
+        ready: Callable[[], object] | None = None,
     ) -> Iterator[JsonObject]:
         """Send one request, and yield JSON objects as they arrive. An `error` event is raised as Error.
 
@@ -142,6 +143,9 @@ class Transport:
             if seconds is None:
                 # This stream may be silent for days.
                 guard.close()
+            if ready is not None:
+                # The daemon begins its reply only once it collects what the stream is to bring.
+                ready()
             while True:
                 with _explained(seconds, guard):
                     line = response.body.readline(_REPLY_BYTES)

@@ -7,6 +7,7 @@ import sys
 
 import click
 
+from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
@@ -30,13 +31,16 @@ _MOST_LINES = 1000
     metavar="N",
     help="Show the newest N events (default 100).",
 )
-def log(app: App, follow: bool, lines: int) -> None:
+@options.ready()
+def log(app: App, follow: bool, lines: int, ready: bool) -> None:
     """Show the latest events of your daemon.
 
     These are events since its last start. Earlier ones are in pknd.log in the home folder.
     """
+    if ready and not follow:
+        raise click.UsageError("--ready needs --follow", click.get_current_context())
     try:
-        for entry in app.client.lines(LOG, LogFilter(lines, follow)):
+        for entry in app.client.lines(LOG, LogFilter(lines, follow), ready=app.say_ready if ready else None):
             click.echo(json.dumps(entry) if app.json else harmless(str(entry.get("line", ""))))
             if follow:
                 sys.stdout.flush()

@@ -53,8 +53,16 @@ from pkn_protocol.control.news import (
 )
 @click.option("--history", is_flag=True, help="Show the news that you have seen, the latest first.")
 @options.circle
+@options.ready()
 def news(
-    app: App, follow: bool, peek: bool, every: bool, limit: int, history: bool, circle: str | None
+    app: App,
+    follow: bool,
+    peek: bool,
+    every: bool,
+    limit: int,
+    history: bool,
+    circle: str | None,
+    ready: bool,
 ) -> None:
     """Show what is new since you last looked.
 
@@ -65,9 +73,11 @@ def news(
     """
     if history and follow:
         raise click.UsageError("--history and --follow cannot be used together", click.get_current_context())
+    if ready and not follow:
+        raise click.UsageError("--ready needs --follow", click.get_current_context())
     wanted, peek = NewsFilter(limit, not every, circle, history), peek or history
     if follow:
-        _follow(app, wanted, peek=peek)
+        _follow(app, wanted, peek=peek, ready=ready)
         return
     reply = app.client.json(NEWS, wanted)
     found = read(News, reply)
@@ -91,8 +101,8 @@ def news(
             _mark_seen(app, found, circle)
 
 
-def _follow(app: App, wanted: NewsFilter, *, peek: bool) -> None:
-    for event in app.client.lines(FOLLOW_NEWS, wanted):
+def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
+    for event in app.client.lines(FOLLOW_NEWS, wanted, ready=app.say_ready if ready else None):
         if event.get("event") != "news":
             continue
         reply = event.get("news") or {}

@@ -66,6 +66,7 @@ def watch() -> None:
 @click.option(
     "--save", "name", metavar="NAME", help="Save the question under this name; pkn news shows its matches."
 )
+@options.ready()
 def watch_for(
     app: App,
     words: tuple[str, ...],
@@ -74,6 +75,7 @@ def watch_for(
     kind: str | None,
     since: int | None,
     name: str | None,
+    ready: bool,
 ) -> None:
     """Show new items that match, until Ctrl-C.
 
@@ -95,15 +97,17 @@ def watch_for(
     )
     if request == WatchRequest():
         raise click.UsageError("missing words to watch for", click.get_current_context())
+    if name is not None and ready:
+        raise click.UsageError("--save and --ready cannot be used together", click.get_current_context())
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
         app.say(f"{harmless(saved.name)} is saved; pkn news shows its matches")
         return
-    _print_matches(app, request)
+    _print_matches(app, request, ready=ready)
 
 
-def _print_matches(app: App, request: WatchRequest) -> None:
-    for event in app.client.lines(WATCH, request):
+def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
+    for event in app.client.lines(WATCH, request, ready=app.say_ready if ready else None):
         match event.get("event"):
             case "watching":
                 app.note("watching; Ctrl-C ends it")
