@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from functools import cache
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
 
-from tests.support.harness import WAIT_SECONDS, Node
+from tests.support.harness import WAIT_SECONDS, AnyNode
 
 expect.set_options(timeout=WAIT_SECONDS * 1000)
 
@@ -29,10 +31,29 @@ PASTE = """(field, bytes) => {
 }"""
 
 
-@pytest.fixture(scope="module")
-def chromium() -> Iterator[Browser]:
-    with _launched(shutil.which("chromium")) as browser:
+@pytest.fixture
+def chromium(pytestconfig: pytest.Config) -> Iterator[Browser]:
+    """The browser that this process's tests share. Each has its own contexts."""
+    browser, loop = _shared(pytestconfig)
+    # Playwright marks its loop as running in this thread. Left so, no later test could run another.
+    asyncio._set_running_loop(loop)
+    try:
         yield browser
+        for context in browser.contexts:
+            context.close()
+    finally:
+        asyncio._set_running_loop(None)
+
+
+@cache
+def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
+    # Not a fixture of the session: each module that imports one gets its own.
+    closing = ExitStack()
+    config.add_cleanup(closing.close)
+    browser = closing.enter_context(_launched(shutil.which("chromium")))
+    loop = asyncio.get_running_loop()
+    closing.callback(asyncio._set_running_loop, loop)
+    return browser, loop
 
 
 def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextManager[Browser]:
@@ -75,7 +96,7 @@ def slow_daemon(page: Page) -> Iterator[None]:
 class Visit:
     """One person's page. Whatever the browser complains about fails the test."""
 
-    def __init__(self, chromium: Browser, node: Node, **options: object) -> None:
+    def __init__(self, chromium: Browser, node: AnyNode, **options: object) -> None:
         self.context = chromium.new_context(**options)  # type: ignore[arg-type]
         self.page: Page = self.context.new_page()
         self.complaints: list[str] = []
