@@ -39,7 +39,8 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     """Gather what the templates in collection/ show of one folder."""
     tree = TreeView(await face.services.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
     entries = tree.folder.entries
-    context = {"tree": tree, "skip": skip, "titles": Counter(one.title for one in entries)}
+    titles = Counter(one.title for one in entries)
+    context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
     if tree.folder.path == TOP:
         context["recent"] = (await _changes(face, wanted, _RECENT)).items
     if entries and entries[0].is_front:

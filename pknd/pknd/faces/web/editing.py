@@ -86,7 +86,7 @@ async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:
         text=await sheet.attach(item),
         title=sheet.title or None,
         tags=sheet.tags,
-        shown=tuple(sheet.values.get("base", "").split()),
+        shown=tuple(sheet.values["base"].split()),
     )
 
 

@@ -21,6 +21,25 @@ from pknd.faces.web.words import listed
 from pknd.library.publishing.uploads import embedded, hidden_names, with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
+BLANK = dict.fromkeys(
+    (
+        "title",
+        "text",
+        "tags",
+        "folder",
+        "kind",
+        "to",
+        "base",
+        "merged",
+        "message",
+        "draft",
+        "secret",
+        "widen",
+    ),
+    "",
+)
+"""The fields of an empty editor."""
+
 
 class Sheet:
     """A form of the editor as it was sent. `values` has all its texts, and fills a form that comes back."""
@@ -28,7 +47,7 @@ class Sheet:
     def __init__(self, face: Face, fields: MultiMapping[Any]) -> None:
         self._face = face
         self.fields = fields
-        self.values = {name: field(fields, name) for name in fields}
+        self.values = BLANK | {name: field(fields, name) for name in fields}
         self.text = field(fields, "text")
         self.title = " ".join(field(fields, "title").split())
         self.tags = typed_tags(field(fields, "tags"))
@@ -67,7 +86,7 @@ class Sheet:
             wanted = PublishRequest(
                 path=str(file.path),
                 audience=PRIVATE if file.name in hidden else audience,
-                widen=bool(self.values.get("widen")),
+                widen=bool(self.values["widen"]),
             )
             self._uploads.append(await self._face.services.items.attaching.upload(wanted, ref))
             items[file.name] = self._uploads[-1].item
@@ -98,7 +117,7 @@ async def submitted(request: web.Request, save: Save, template: str, **context: 
         else:
             address, warnings = await save(sheet)
             await sheet.publish_files()
-            return face.saved(request, address, warnings, draft=sheet.values.get("draft", ""))
+            return face.saved(request, address, warnings, draft=sheet.values["draft"])
     except (DomainError, OSError) as error:
         context["refusal"], status = explained(error, request), 422
     return face.page(request, template, status=status, values=sheet.values, kept=sheet.files, **context)
@@ -107,7 +126,7 @@ async def submitted(request: web.Request, save: Save, template: str, **context: 
 def values_of(item: ItemDetail) -> Mapping[str, str]:
     """Fill the editor with an item."""
     base = " ".join(item.shown)
-    return {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
+    return BLANK | {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
 
 
 def takes_files(item: ItemDetail) -> bool:

@@ -9,7 +9,7 @@ from hashlib import blake2b
 from typing import Any
 
 from aiohttp import web
-from jinja2 import Environment, PackageLoader, select_autoescape
+from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from multidict import MultiMapping
 
 from pkn_protocol import amounts
@@ -168,6 +168,8 @@ class Face:
         self._templates = Environment(
             loader=PackageLoader("pknd.faces.web"),
             autoescape=select_autoescape(default=True),
+            # A template declares each optional value with the filter `default`.
+            undefined=StrictUndefined,
             trim_blocks=True,
             lstrip_blocks=True,
             auto_reload=False,

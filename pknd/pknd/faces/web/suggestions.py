@@ -37,7 +37,7 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         change = await change_in(sheet, item)
-        change = replace(change, suggest=True, message=sheet.values.get("message", ""))
+        change = replace(change, suggest=True, message=sheet.values["message"])
         sent = await face.services.items.edit(ref, change)
         return f"/items/{sent.item}", sent.warnings
 

@@ -16,7 +16,7 @@ from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
 from pknd.faces.web.editing import context_of
-from pknd.faces.web.editor import Sheet, submitted
+from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to
 
 _WAIT_SECONDS = 10.0
@@ -130,7 +130,7 @@ async def _ask(
     """Let the user settle conflicts: by a choice in each place, or in the editor."""
     face, found = request.app[FACE], choices(merged.text or "")
     if found is None or in_editor:
-        values = {"text": merged.text or "", "merged": " ".join(merged.merged)}
+        values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
         return face.page(request, "join.html", values=values, **await context_of(face, detail))
     return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
 

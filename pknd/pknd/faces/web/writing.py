@@ -13,7 +13,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
-from pknd.faces.web.editor import Sheet, submitted
+from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -28,7 +28,7 @@ def routes() -> list[web.RouteDef]:
 async def _blank(request: web.Request) -> web.StreamResponse:
     """Open an empty editor, or one that begins with what the address gives."""
     face = request.app[FACE]
-    values = {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
+    values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     values["to"] = await _preselected(face, request.query.get("to", ""))
     return face.page(request, "write.html", values=values, **await _context(face))
@@ -52,7 +52,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
-        audience = sheet.values.get("to")
+        audience = sheet.values["to"]
         if not audience:
             raise DomainError(ErrorCode.BAD_REQUEST, "Choose who can read it.")
         if not (sheet.text.strip() or sheet.title or sheet.files):
@@ -65,8 +65,8 @@ async def _write(request: web.Request) -> web.StreamResponse:
             text=text if text.strip() else sheet.title,
             title=sheet.title or None,
             tags=sheet.tags,
-            folder=sheet.values.get("folder") or None,
-            kind=_KINDS.get(sheet.values.get("kind", ""), Kind.PAGE if is_for_circle else None),
+            folder=sheet.values["folder"] or None,
+            kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",
         )
