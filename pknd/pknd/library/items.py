@@ -1,4 +1,4 @@
-"""Items as the control API has them: publish, edit, retract, list, show, content, history, tags."""
+"""Service behind the control API's item routes: publish, edit, retract, list, show and more."""
 
 from __future__ import annotations
 
@@ -81,17 +81,20 @@ from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import note_standalone
 
 RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
-"""What is like an item, at most so many."""
+"""Function that finds items similar to a version, up to a given number."""
 _MOST_RELATED = 3
 _PLACE = "it may still say where it was taken: pkn cannot clean this format"
 _SEALED = "sealed"
-"""Filter for all that is not public."""
+"""Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
-"""For a content that an edit keeps, and that is not on this machine."""
+"""Timeout for fetching a missing content that an edit keeps."""
 
 
 class Items:
-    """Items of the control API. `holders` says who is online, `related` finds similar items."""
+    """Service that publishes, edits and shows items.
+
+    `holders` lists the connected devices, and `related` finds similar items.
+    """
 
     def __init__(
         self,
@@ -126,8 +129,7 @@ class Items:
         self._clock_warning = clock_warning
 
     async def publish(self, request: PublishRequest) -> Published:
-        """Publish an item. A file or an address that is published already gets its next version, or none if
-        it is unchanged."""
+        """Publish an item. A file or URL that was published before gets a new version if it has changed."""
         default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
@@ -164,7 +166,7 @@ class Items:
             await self._env.store.write(lambda db: note_standalone(db, record.item_id))
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
-        """Write the next version, or send the change to the author. `is_suggested`: a reader wrote it."""
+        """Write an item's next version, or send the edit to its author. `is_suggested`: a reader wrote it."""
         named = await self._env.store.read(lambda db: find_record(db, ref))
         change = await self.attaching.from_disk(named, request)
         published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
@@ -356,7 +358,7 @@ class Items:
         return (_PLACE,) if keeps_place(draft.captured) else ()
 
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
-        """Describe what was written; `notes` are for the user."""
+        """Build the reply that describes a written record, with `notes` and further warnings."""
         item = record.body
         notes += () if unchanged else await self.links.warnings(record)
         if record.item is not None:

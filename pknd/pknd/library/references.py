@@ -1,4 +1,4 @@
-"""References to items, versions and remarks as users type them: a CID, its beginning, a link or a title."""
+"""Lookup of items, versions and remarks by what users type: an id or its prefix, a link, or a title."""
 
 from __future__ import annotations
 
@@ -23,24 +23,24 @@ from pknd.storage.store.records.remarks import current_remark
 
 _BEGINNING = "bafyrei"
 _LEAST_CHARS = 4
-"""Few enough to type. Where two records begin alike, both are named."""
+"""Shortest id prefix that is accepted. If it is ambiguous, the error lists the matches."""
 _CID_CHARS = 59
 _NUMBER_CHARS = 6
 _ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
 _MOST_CANDIDATES = 10
 _LISTED_CHARS = 10
 SHOWN_CHARS = 8
-"""Characters after `bafyrei` in tables; longer where two would look alike."""
+"""Characters of an id that tables show after `bafyrei`, unless two ids would look alike."""
 
 
 def find_item(db: sqlite3.Connection, typed: str) -> Held:
-    """Find the version of an item that a reference names.
+    """Find the version of an item that a typed reference names.
 
-    An item's own id (that of its first version) means its newest version; a later version's id means that
-    version; either with `@3` behind it means the item's third version.
+    An item's id means its newest version. A later version's id means that version. Either followed by `@3`
+    means the item's third version.
 
     Raises:
-        DomainError: not a reference, ambiguous, retracted, a remark, or nothing of that name is here.
+        DomainError: the reference is invalid, ambiguous, retracted or unknown, or names a remark.
     """
     held = find_record(db, typed)
     if held.record.kind not in ABOUT_KINDS:
@@ -54,12 +54,12 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
 
 
 def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
-    """Find what a reference names: an item, as `find_item` does, or a remark in its current version.
+    """Find the item or remark that a typed reference names.
 
-    `follow`: the id of an item that has moved means the new item.
+    With `follow`, the id of an item that an audience change replaced means the new item.
 
     Raises:
-        DomainError: not a reference, ambiguous, retracted, or nothing of that name is here.
+        DomainError: the reference is invalid, ambiguous, retracted or unknown.
     """
     try:
         return _by_id(db, without_address(typed), follow=follow)
@@ -75,7 +75,7 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
 
 
 def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
-    """Tell whether a reference names its item only by way of a move. Raises as `find_record`."""
+    """Tell whether a reference is an item's id from before an audience change. Raises as `find_record`."""
     item = find_record(db, typed).record.item_id
     try:
         return find_record(db, typed, follow=False).record.item_id != item
@@ -84,7 +84,7 @@ def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
 
 
 def check_certain(db: sqlite3.Connection, typed: str) -> None:
-    """Check a reference before something is deleted. A title must be spelled exactly, and be no id too.
+    """Refuse an inexact or ambiguous title as the reference to something that is to be deleted.
 
     Raises:
         DomainError: the user may mean another item.
@@ -174,7 +174,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
 
 
 def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
-    """Return a version of the item of `held`, by its number or a reference of its own.
+    """Find a version of the same item as `held`, by its number or its id.
 
     Raises:
         DomainError: the item has no such version.
@@ -193,7 +193,7 @@ def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
 
 
 def version_before(db: sqlite3.Connection, held: Held) -> Held:
-    """Return the version that one was written from.
+    """Return the version that `held` replaces.
 
     Raises:
         DomainError: it is the first one, or the ones before it are missing.
@@ -210,7 +210,7 @@ def version_before(db: sqlite3.Connection, held: Held) -> Held:
 
 
 def version_numbers(held: Sequence[Held], item: Cid) -> dict[Cid, int]:
-    """Number the versions held of an item, oldest first. The first version is 1, also while it is missing."""
+    """Number an item's stored versions, oldest first. The original is 1, even if it is missing."""
     ages = {one.record.id: (one.record.time, bytes(one.record.id)) for one in held if one.record.id != item}
     ordered = Ancestry({one.record.id: one.record.replaces for one in held}).in_order(ages, ages.__getitem__)
     return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
@@ -254,8 +254,7 @@ def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes)
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find the current version of the one item in a range of ids whose first version is not held, or that
-    had a version there which was dropped."""
+    """Find an item's current version by an id range, if the version with that id is missing or deleted."""
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall() or [(item,) for item in items_of_dropped(db, low, high)]
@@ -274,7 +273,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Find the newest current version of an item, else the newest that is held; None where there is none."""
+    """Find an item's newest current version, or else its newest stored one."""
     held = versions(db, item)
     return next((one for one in held if one.head), held[0] if held else None)
 

@@ -1,1 +1,1 @@
-"""Contents of items: making their blocks, reading them, and hidden comments."""
+"""Contents of items: splitting them into blocks, reading them back, and removing hidden comments."""

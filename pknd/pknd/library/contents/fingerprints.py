@@ -1,4 +1,4 @@
-"""Fingerprints, which recognise a text after small changes without holding its words."""
+"""Fingerprints, which recognise a text after small changes without storing its words."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from typing import Generic, TypeVar
 _T = TypeVar("_T")
 _WORD = re.compile(r"\w+")
 _PHRASE_WORDS = 3
-"""Texts in one language share many words, but few phrases."""
+"""Words in a phrase. Unrelated texts share many words, but few phrases."""
 _HASHED_WORDS = 4
-"""Longer, since a phrase of three words could be guessed from its hash."""
+"""Words in a hashed phrase. One of three words could be guessed from its hash."""
 _READ_CHARS = 20_000
 _SAMPLES = 32
 _HASH_MASK = (1 << 20) - 1
-"""So short that countless phrases have each hash."""
+"""Hashes are cut to 20 bits, so that none identifies its phrase."""
 _LEAST_SHARE = 0.65
 _ADDED_PHRASES = 20
-"""A text may double, and gain so many phrases. Beyond that the earlier text was only its template."""
+"""A matching text may be twice as long plus this many phrases. A longer one only used it as a template."""
 
 
 def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:
-    """List all runs of so many words."""
+    """List all sequences of `length` consecutive words in a text."""
     words = _WORD.findall(text.casefold())
     return [" ".join(words[at : at + length]) for at in range(len(words) - length + 1)]
 
 
 def fingerprint(text: str) -> bytes:
-    """Pack the number of a text's phrases and the smallest hashes of some (MinHash)."""
+    """Compute a text's MinHash fingerprint: its number of phrases and a sample of their hashes."""
     hashes = _hashes(text)
     # Phrases that overlap would give a short text back word by word, with a dictionary.
     sample = heapq.nsmallest(_SAMPLES, set(hashes[::_HASHED_WORDS]))
@@ -44,7 +44,7 @@ def _hashes(text: str) -> list[int]:
 
 
 class Fingerprints(Generic[_T]):
-    """Index of fingerprints, each with a value."""
+    """Index from text fingerprints to values, searchable by similar text."""
 
     def __init__(self, known: Iterable[tuple[bytes, _T]]) -> None:
         self._texts: list[tuple[int, int, _T]] = []
@@ -56,7 +56,7 @@ class Fingerprints(Generic[_T]):
             self._texts.append((size, len(sample), value))
 
     def matching(self, text: str | None) -> list[_T]:
-        """Find the values of the texts that this one mostly consists of."""
+        """Return the values of the indexed texts that are nearly the same as `text`."""
         if not text or not self._having:
             return []
         hashes, found = set(_hashes(text)), []

@@ -1,4 +1,4 @@
-"""Hidden comments: taken out of a text for its readers, and put back for its author."""
+"""Hidden comments: removed from a text for its readers, and restored for its author."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ from pknd.storage.store.records.lookup import Held, versions
 
 _READ_BYTES = 1024 * 1024
 _MOST_BYTES = 128 * 1024 * 1024
-"""A file with comments is in memory several times while they are taken out."""
+"""Limit on a file with hidden comments, which is in memory several times while they are removed."""
 
 
 def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
-    """Part a content into the bytes that others get, and its comments."""
+    """Split a text into the bytes that readers get and its hidden comments, each with its offset."""
     text = data.decode("utf-8", "surrogateescape")
     shared, found, done = bytearray(), [], 0
     for begin, end in comment_spans(text, media_type):
@@ -51,7 +51,7 @@ def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
 
 
 def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
-    """Take the comments out of an item; blocking. A large file that has some is copied without them.
+    """Remove the hidden comments from parsed content, and return both parts. Blocking.
 
     Raises:
         CaptureError: the file cannot be read.
@@ -94,18 +94,18 @@ def _shared_excerpt(text: str, excerpt: str) -> str:
 
 
 def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
-    """Read the comments that the user wrote into a version or a remark."""
+    """Read the user's hidden comments for a version or a remark, each with its offset."""
     return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
 
 
 def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
-    """Put the comments back into the text of a version or a remark."""
+    """Put the user's hidden comments back into the text of a version or a remark."""
     found = insertions_of(db, record)
     return inserted(text.encode(), found).decode("utf-8", "replace") if found else text
 
 
 def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
-    """Add the user's comments to the text of a version. They outlast other people's edits of a page."""
+    """Put the user's hidden comments back into a version's text, even if another person wrote it."""
     if held.record.author == me:
         return as_written(db, held.record, text)
     return with_earlier_comments(db, files, [held], text, me)
@@ -114,7 +114,7 @@ def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, m
 def with_earlier_comments(
     db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
 ) -> str:
-    """Add to a text that was made from `bases` the comments of the user's last versions up to these."""
+    """Insert the hidden comments of the user's earlier versions into a text derived from `bases`."""
     found = versions(db, bases[0].record.item_id)
     own = {one.record.id: one for one in found if one.record.author == me}
     if not own:
@@ -141,7 +141,7 @@ def with_earlier_comments(
 
 
 def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
-    """Tell whether a text can be published without showing a comment of those that it was made from.
+    """Tell whether publishing `text` would keep all hidden comments of `sources` hidden.
 
     Other people's lines can turn a comment into code, also once the front matter is taken off.
     """
@@ -155,7 +155,10 @@ def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> b
 
 
 def _shifted(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
-    """Keep each comment in its line. If that has changed, put it below the last line that has not."""
+    """Map the offsets of comments from the text `before` to the text `after`.
+
+    A comment whose line has changed goes below the nearest unchanged line above it.
+    """
     old, new = before.split(b"\n"), after.split(b"\n")
     old_starts, new_starts = ([0, *accumulate(len(line) + 1 for line in lines[:-1])] for lines in (old, new))
     same: dict[int, int] = {}
@@ -180,7 +183,7 @@ def _as_line(comment: bytes) -> bytes:
 
 
 def _read_if_marked(path: Path) -> bytes:
-    """Read a file whole, unless nothing in it could begin a comment."""
+    """Read a whole file if it contains a comment marker. Otherwise return no bytes."""
     try:
         with open_regular(path) as file:
             window = b""

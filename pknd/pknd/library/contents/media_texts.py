@@ -1,4 +1,4 @@
-"""Titles and texts that recordings, films and documents have in themselves."""
+"""Extraction of titles, dates and text from audio, video and document files."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.storage.store.index.document_texts import DocumentText, put_text, read
 
 @contextmanager
 def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
-    """Open the content of a captured file: a function that reads parts of it, and its size."""
+    """Open parsed content, in memory or on disk. Yield a function that reads a range, and the size."""
     if captured.path is None:
         data = captured.data or b""
         yield reader_of(data), len(data)
@@ -33,8 +33,10 @@ def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
 
 
 def described(captured: Captured, reader: MediaReader) -> Captured:
-    """Add the title, date and text that a file has in itself; blocking, up to 25 seconds. A file that cannot
-    be read is called by its name, and keeps its bytes."""
+    """Add the title, date and text extracted from a media or document file. Blocks up to 25 seconds.
+
+    Content that cannot be parsed is returned unchanged.
+    """
     if captured.text is not None or (captured.data is None and captured.path is None):
         return captured
     facts = _facts(captured, reader)
@@ -50,7 +52,7 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
 
 
 def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Captured) -> None:
-    """Store the text that `described` found in a new document, for passages and for showing it."""
+    """Store the text extracted from a new document, or queue the document for extraction."""
     if document_of(record) is None:
         return
     has_file = captured.data is not None or captured.path is not None

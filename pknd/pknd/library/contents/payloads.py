@@ -1,4 +1,4 @@
-"""Blocks of a payload, made from bytes or a file, and sealed unless the audience is public."""
+"""Splitting of an item's content (its payload) into blocks, encrypted unless the item is public."""
 
 from __future__ import annotations
 
@@ -33,8 +33,10 @@ PAYLOAD_KEY_BYTES = 32
 
 @value_class
 class FileReference:
-    """Reference to an own file that stays in its place; its chunks are served while it is unchanged. `pieces`
-    make up the content where that is not the whole file."""
+    """Reference to a user's file that is served from its own path, for as long as it is unchanged.
+
+    `pieces` are the parts that make up the content, if metadata is left out.
+    """
 
     path: Path
     size: int
@@ -46,8 +48,11 @@ class FileReference:
 
 @value_class
 class PlannedPayload:
-    """Payload with the blocks to store, or a reference if the file stays in its place. `is_copied`: it will
-    not stay, so its blocks are stored too. `same_as`: the version that has these blocks already."""
+    """Payload that is ready to store: either its blocks, or a reference to a file on disk.
+
+    With `is_copied`, the file is temporary and is copied into the store. `same_as` is a version that already
+    has these blocks.
+    """
 
     payload: Payload
     blocks: tuple[tuple[Cid, bytes], ...]
@@ -57,7 +62,7 @@ class PlannedPayload:
 
 
 def same_payload(version: Record) -> PlannedPayload:
-    """Plan the payload of a version whose content is that of another one."""
+    """Plan a payload that reuses the blocks of an existing version."""
     item = version.body
     if not isinstance(item, Item) or item.payload is None:
         raise TypeError(f"a {version.kind} without a content")
@@ -67,9 +72,9 @@ def same_payload(version: Record) -> PlannedPayload:
 def plan_payload(
     captured: Captured, *, sealed: bool, random_bytes: Callable[[int], bytes], traces: bool
 ) -> PlannedPayload | None:
-    """Plan the payload of a captured item; None if it has none. Reads and hashes, so for a thread.
+    """Split content into hashed blocks. Return None if there is no content. Blocking.
 
-    `traces`: pictures and films keep what cameras wrote into them.
+    With `traces`, pictures and videos keep their camera metadata.
 
     Raises:
         CaptureError: the file cannot be read, or changed while it was read.
@@ -91,9 +96,9 @@ def plan_payload(
 
 
 def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
-    """Whether a payload is what a captured item gives; reads and hashes, so for a thread.
+    """Tell whether publishing this content would give exactly `payload`. Blocking.
 
-    `traces`: with what a camera wrote into it, and with its hidden comments.
+    With `traces`, camera metadata and hidden comments count as part of the content.
     """
     # Sealed under the same key, the same content has the same name.
     key = payload.key
@@ -110,7 +115,7 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
 
 
 def content_sizes(captured: Captured) -> set[int]:
-    """Return how long the content may be: with camera traces or hidden comments, and without."""
+    """Return the sizes that content may be published with: whole, or without metadata or comments."""
     try:
         with opened(captured) as (read, size):
             return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}
@@ -119,7 +124,7 @@ def content_sizes(captured: Captured) -> set[int]:
 
 
 def keeps_place(captured: Captured) -> bool:
-    """Whether a picture or a film may say where it was taken, also to others."""
+    """Tell whether a picture or video may still reveal its GPS location after metadata is removed."""
     if captured.text is not None:
         return False
     try:

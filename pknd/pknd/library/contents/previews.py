@@ -1,4 +1,4 @@
-"""Facts and small pictures of contents that are here, worked out when somebody looks at them."""
+"""Metadata, document text and thumbnails of stored contents, computed on demand."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ from pknd.storage.store.store import Store
 
 SMALL_PIXELS = 480
 SHOWN_CHARS = 1024 * 1024
-"""Of a document's text, some 400 pages."""
+"""Limit on the text shown of a document, some 400 printed pages."""
 _MOST_NAMED = 10
 _MOST_REMEMBERED = 256
-"""Facts, and as many small pictures of some 20 KB."""
+"""Number of entries in each cache. A thumbnail takes some 20 KB."""
 _Found = TypeVar("_Found")
 
 
 class Media:
-    """Contents are read one after the other, in a thread of their own."""
+    """Cached reader of media metadata, document text and thumbnails. It works in one thread."""
 
     def __init__(self, store: Store, reader: MediaReader) -> None:
         self._store = store
@@ -45,7 +45,7 @@ class Media:
         self._small: OrderedDict[Cid, bytes | None] = OrderedDict()
 
     async def facts(self, held: Held) -> Facts:
-        """Return what is known of an item's content; nothing where it is not here, or cannot be read."""
+        """Return an item's media metadata, such as width. It is empty if the content is unreadable."""
 
         def read(payload: Payload, part: Read) -> Facts | None:
             return self.reader.facts(payload.type, part, payload.size, text=False)
@@ -53,12 +53,12 @@ class Media:
         return await self._read(held, self._facts, read) or Facts()
 
     async def text(self, held: Held) -> str | None:
-        """Return the text of a document; None where there is none."""
+        """Return the text extracted from a document, if it has any."""
         found = await self.document(held)
         return None if found is None else found.text or None
 
     async def document(self, held: Held) -> DocumentText | None:
-        """Return what can be read in a document; None for other items, and if the file is missing."""
+        """Return a document's text and any extraction problem. None if it is no document, or missing."""
         if (kind := document_of(held.record)) is None:
             return None
         if (kept := await self._store.read(lambda db: document_text(db, held.rowid))) is not None:
@@ -72,7 +72,7 @@ class Media:
         return await self._read_now(held, read)
 
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
-        """Add the beginning of a document's text, and why any is missing."""
+        """Add to an item's detail the start of its document's text, and why any text is missing."""
         found = await self.document(held)
         if found is None:
             return detail
@@ -84,7 +84,7 @@ class Media:
         )
 
     async def alerts(self, me: AuthorId) -> list[Alert]:
-        """Count and name the user's documents that lack text, by reason."""
+        """Report the user's documents whose text could not be extracted, grouped by reason."""
 
         def work(db: sqlite3.Connection) -> list[Alert]:
             rows: dict[str, list[int]] = {}
@@ -95,7 +95,7 @@ class Media:
         return await self._store.read(work)
 
     async def small_picture(self, held: Held) -> bytes | None:
-        """Return a small JPEG of a picture, or of the cover of a recording."""
+        """Return a JPEG thumbnail of a picture, or of an audio file's cover."""
 
         def read(payload: Payload, part: Read) -> bytes | None:
             return self.reader.small_picture(payload.type, part, payload.size, most=SMALL_PIXELS)
@@ -137,7 +137,7 @@ class Media:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     def close(self) -> None:
-        """End the thread and the process."""
+        """End the worker thread and the child process that parses media."""
         self.reader.close()
         self._thread.shutdown(cancel_futures=True)
 

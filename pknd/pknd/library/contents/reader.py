@@ -29,11 +29,11 @@ from pknd.storage.store.records.lookup import Held, get
 
 _PUT_BACK = "put the file back, or import it as it is now"
 _TELL_EVERY_S = 0.1
-"""Between two lines of progress."""
+"""Seconds between two progress reports."""
 
 
 class ContentReader:
-    """Reader of contents for the control API. `online` gives the connected devices by author."""
+    """Reader of contents, which fetches missing blocks from peers. `online` lists connected authors."""
 
     def __init__(
         self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
@@ -43,7 +43,7 @@ class ContentReader:
         self._online = online
 
     async def bring(self, held: Held, timeout_s: float) -> bool:
-        """Fetch a content within so many seconds; whether it is complete. The fetch continues after that.
+        """Fetch a content, and tell whether it completed within the timeout. The fetch continues anyway.
 
         Raises:
             DomainError: as `fetch`.
@@ -54,10 +54,10 @@ class ContentReader:
         return await self._fetcher.fetch(held, timeout_s)
 
     async def need(self, held: Held, timeout_s: float) -> None:
-        """Have a content here that something is to be written from.
+        """Fetch a content that the caller cannot do without.
 
         Raises:
-            DomainError: it cannot be had.
+            DomainError: it did not arrive within the timeout.
         """
         if not await self.bring(held, timeout_s):
             raise _unreachable(None)
@@ -65,8 +65,10 @@ class ContentReader:
     async def payload(
         self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
     ) -> PayloadContent:
-        """Read the bytes from `first` on, before `last` (None: the end); the first chunk is here on
-        return. `saves`: they may become a file."""
+        """Open the byte range `first:last` of an item's content, and wait for its first chunk.
+
+        `saves` means that the caller may write the bytes to a file.
+        """
         held, item, payload = await self._item(ref)
         first = min(first, payload.size)
         last = payload.size if last is None else min(last, payload.size)
@@ -88,8 +90,7 @@ class ContentReader:
         )
 
     async def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
-        """Fetch a content without reading it. Ends when it is complete, unavailable, or the time is up; then
-        the fetch continues."""
+        """Download an item's content, yielding progress. After a timeout it continues in the background."""
         held, item, payload = await self._item(ref)
         await self._look_at_original(held)
         await self._let_go_of_spoiled(held)
@@ -112,11 +113,12 @@ class ContentReader:
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
 
     async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
-        """Check the own file that a content is read from. If it was changed, a peer may have a copy, which
-        then takes its place; until then the file may come back.
+        """Return the error if the user's file that a content is served from has changed or is missing.
+
+        A peer may have a copy of the original.
 
         Raises:
-            DomainError: it was changed, and nobody is there to ask.
+            DomainError: the file has changed, and no peer is connected.
         """
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
@@ -127,8 +129,7 @@ class ContentReader:
         return lost
 
     async def _let_go_of_spoiled(self, held: Held) -> bool:
-        """Drop the missing or damaged parts of a content, so that they are fetched again; whether there were
-        any."""
+        """Drop a content's damaged blocks so that they are fetched again. Tell whether it had any."""
         files = self._env.store.files
         if not files.spoiled:
             return False
@@ -144,7 +145,7 @@ class ContentReader:
     async def _chunks(
         self, held: Held, payload: Payload, first: int, last: int, lost: OriginalChanged | None
     ) -> AsyncGenerator[bytes, None]:
-        """Read the plaintext chunk by chunk; wait for those that are being fetched."""
+        """Yield a byte range of the decrypted content, waiting for chunks that are being fetched."""
         files = self._env.store.files
         step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
         begin, end = first // step, max(first // step + 1, -(-last // step))
@@ -181,7 +182,7 @@ class ContentReader:
             ahead.close()
 
     async def _changed_by_author(self, held: Held) -> DomainError:
-        """Word the error for a content that its connected author no longer has."""
+        """Build the error for a content that its author, though connected, no longer has."""
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
@@ -197,7 +198,7 @@ class ContentReader:
     async def _blocks(
         self, walk: PayloadWalk, ahead: ReadAhead, fetching: SharedDownload | None
     ) -> AsyncGenerator[tuple[int, bytes], None]:
-        """Read the chunks of a walk with their numbers, up to one that is missing and does not arrive."""
+        """Yield a payload's blocks with their numbers. Stop at a missing block that cannot be fetched."""
         while (wanted := walk.wanted) is not None:
             over = fetching is None or fetching.is_over
             count = 0 if fetching is None else fetching.download.changes.count

@@ -1,4 +1,4 @@
-"""Files that pkn wrote from sealed items. They get no more readers by lying in a shared folder."""
+"""Tracking of files saved from non-public items, so that importing them does not add readers."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _BUNDLE = b"\xa2\x65roots"
 
 
 def allowed_by(record: Record, me: AuthorId) -> str:
-    """Find the audience that the user can give a content without showing it to further people."""
+    """Return the widest audience that the user may give a copy of a record's content."""
     audience = record.audience or PUBLIC
     return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
 
@@ -37,7 +37,7 @@ def allowed_by(record: Record, me: AuthorId) -> str:
 async def note_saved(
     store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
 ) -> None:
-    """Remember a content that leaves the store for a file, by its beginning and its size."""
+    """Remember the audience of a content that is saved to a file, keyed by its start and its size."""
     if audience == PUBLIC or not size:
         return
     key = _SAVED + _digest(begin, size) + item.hex()
@@ -55,7 +55,7 @@ async def note_saved(
 
 
 class SavedFiles:
-    """Index of the contents that were saved."""
+    """Index of the non-public contents that pkn saved to files."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._exact: dict[str, list[tuple[str, Cid]]] = {}
@@ -68,7 +68,7 @@ class SavedFiles:
         self._texts = Fingerprints(texts)
 
     def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
-        """Find the audience of the items that a file was written from; None for other files. Blocking."""
+        """Return the widest audience allowed for a file that pkn saved; None for other files. Blocking."""
         if captured.text is not None and not self._exact:
             return None
         try:

@@ -14,11 +14,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 
 def check_secret(path: str | None, text: str | None, audience: str) -> None:
-    """Refuse a file or a text that holds keys or passwords, unless it is private; blocking.
-
-    Raises:
-        DomainError: others would get it.
-    """
+    """Raise DomainError if a file or text that is not private contains keys or passwords. Blocking."""
     if audience == PRIVATE:
         return
     found, name = None, "the text"

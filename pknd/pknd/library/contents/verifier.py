@@ -1,4 +1,4 @@
-"""Check of all that is stored: every signature and every block."""
+"""Integrity check of every stored signature and block."""
 
 from __future__ import annotations
 
@@ -30,8 +30,7 @@ class Verifier:
         self._env = env
 
     async def run(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
-        """Check one item's versions, or everything. Bad things are listed, and nothing is changed. An own
-        file with its former bytes counts as unchanged."""
+        """Check one item's versions, or the whole store. List the problems without repairing them."""
         rows = await self._env.store.read(lambda db: _rows(db, request.item))
         payloads, gone = 0, 0
         bad: list[BadThing] = []
@@ -46,7 +45,7 @@ class Verifier:
         yield VerifySummary(len(rows), payloads, tuple(bad), gone)
 
     def _check(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
-        """(payloads checked, contents of earlier versions that are gone, what is bad)"""
+        """Check some records. Return the counts of checked and of lost old payloads, and the problems."""
 
         def work(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
             payloads, gone = 0, 0
@@ -73,7 +72,7 @@ class Verifier:
     def _check_record(
         self, db: sqlite3.Connection, row: int, cid: Cid, block: bytes
     ) -> tuple[str | None, str, int]:
-        """(problem, title, payloads checked)"""
+        """Check one record. Return its problem, its title, and the number of payloads checked."""
         if not matches(cid, block):
             return "the record does not have the digest that its id says", "", 0
         try:

@@ -1,1 +1,1 @@
-"""Changes of an item's text: edits, merges, suggestions, cuttings and folders."""
+"""Changes to items: edits, merges, suggestions, excerpts (`pkn cut`) and moves between folders."""

@@ -1,4 +1,4 @@
-"""Archiving of a circle's page in place of its retraction, which would delete the versions of others."""
+"""Archiving of a circle's wiki page. It replaces retraction, which would delete others' versions."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _TEXT = "This page is archived. Its history has all versions, and any member can
 
 
 def is_joint_page(db: sqlite3.Connection, view: PeopleView, item: Cid) -> bool:
-    """Tell whether the user began a page in a circle, and somebody else has written a version."""
+    """Tell whether the user created a circle's wiki page that another member has edited."""
     return owner_of(db, item) == view.me and any(
         one.shown and one.record.author != view.me and one.record.audience in view.circles
         for one in versions(db, item)
@@ -30,7 +30,7 @@ def is_joint_page(db: sqlite3.Connection, view: PeopleView, item: Cid) -> bool:
 
 
 def archived_version(db: sqlite3.Connection, item: Cid, circle: str) -> Draft:
-    """Draft a version that replaces all current ones with a notice."""
+    """Draft a version that replaces a page's text with a notice that it is archived."""
     found = versions(db, item)
     title = next(
         (one.record.body.title for one in found if one.head and isinstance(one.record.body, Item)), ""

@@ -1,4 +1,4 @@
-"""Files that come with a text: from the page's form, from the user's disk, or with a friend's change."""
+"""Files attached to a text: uploaded in the web interface, read from disk, or sent by a friend."""
 
 from __future__ import annotations
 
@@ -44,13 +44,13 @@ from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
 _FILES_FOLLOW_MS = 30_000
-"""Files are sent after their text. A link that leads nowhere for longer is taken for none of them."""
+"""How long to wait for files that are sent after their text, before treating a link as broken."""
 _FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
 
 
 @value_class
 class WithFiles:
-    """An edit whose text names new files by their ids. They are stored once the edit is accepted."""
+    """Edit request with the new attachments that it links to. They are stored once the edit succeeds."""
 
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
@@ -62,7 +62,7 @@ class WithFiles:
 
 
 class Attaching:
-    """Maker of attachments."""
+    """Service that turns uploaded or linked files into attachments."""
 
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store = env.store
@@ -71,9 +71,9 @@ class Attaching:
         self._contents = contents
 
     async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
-        """Sign a copy of a file, for the audience of the request or else of an item; nothing is stored yet.
+        """Sign a copy of a file for the request's audience, or else that of `item`. Do not store it yet.
 
-        Where only an item's author knows its readers, the file goes to the author, as a comment does.
+        If only the item's author knows its readers, the file is addressed to the author, like a comment.
         """
         publisher, view = self._publisher, self._publisher.people
         if request.audience is None and item is not None:
@@ -93,7 +93,7 @@ class Attaching:
         return Upload(cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]))
 
     async def from_disk(self, held: Held, request: EditRequest) -> WithFiles:
-        """Attach the files in `request.files_in` that the new text shows."""
+        """Attach the files in the folder `request.files_in` that the edited text newly embeds."""
         folder, text, body = request.files_in, request.text, held.record.body
         request = replace(request, files_in=None)
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
@@ -132,7 +132,7 @@ class Attaching:
     async def from_friend(
         self, suggested: Suggested, before: str, request: EditRequest, *, waits: bool
     ) -> WithFiles:
-        """Copy the files that a friend sent to the author alone, so that all readers get them.
+        """Republish the files that came with a friend's suggestion, so that all readers get them.
 
         Raises:
             DomainError: a file has not arrived, or they are too large together.
@@ -178,7 +178,7 @@ class Attaching:
             return await self.upload(PublishRequest(path=str(path), widen=True), item)
 
     def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
-        """Collect the files that any version names; None if the edited one cannot be read."""
+        """Collect the file names linked in any version of an item. None if `held` cannot be read."""
         files = self._store.files
         if join(db, files, [held]) is None:
             return None
@@ -189,7 +189,7 @@ class Attaching:
         return {name for one in texts if one is not None for name in names_in(one.text)}
 
     def _same(self, db: sqlite3.Connection, held: Held, path: Path, size: int) -> str | None:
-        """Find the attachment that an earlier edit made of a file that has not changed since."""
+        """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
         status, me = path.stat(), self._publisher.people.me
         changed = max(status.st_mtime, status.st_ctime) * 1000
         for file in (one.record for cid in linked_ids(db, held.record) if (one := get(db, cid))):
@@ -200,7 +200,7 @@ class Attaching:
 
 
 def _files_shown(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
-    """Yield the names of files that a text shows, each with its path unless it is missing."""
+    """Yield the name of each file that a text embeds, with its path or None if it is missing."""
     for name in local_hrefs(embedded_names(without_comments(text))):
         # On Windows, a look at \\host\share would call that host.
         is_remote = unquote(name).replace("\\", "/").startswith("//")

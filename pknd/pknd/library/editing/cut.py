@@ -1,4 +1,4 @@
-"""Cuttings: an own item made of a part of another one, which names where it comes from."""
+"""Cuttings: excerpts of another item that the user publishes, with a link to their origin."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
-"""A cutting of anything else is a note."""
+"""Kinds that an excerpt inherits from its origin. Any other excerpt is a note."""
 _WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
-"""Its `cut` has no --yes."""
+"""Hint for older clients, whose `pkn cut` has no `--yes`."""
 
 
 def capture_cutting(held: Held, request: CutRequest) -> Captured:
-    """Read the text of a cutting; blocking.
+    """Parse the text that the user chose as an excerpt of an item. Blocking.
 
     Raises:
-        DomainError: the item or the file is no text, or nothing is in it.
+        DomainError: the record is not an item, or the excerpt is empty or not a text.
     """
     item = held.record.body
     if not isinstance(item, Item):
@@ -63,10 +63,10 @@ def cutting_draft(
     people: PeopleView,
     default: str,
 ) -> tuple[Draft, tuple[str, ...]]:
-    """The item to write, and what to tell of its readers.
+    """Draft an excerpt as a new item. Also return notices about its audience.
 
     Raises:
-        DomainError: it would show somebody's words to more people than their author did, or needs a yes.
+        DomainError: it would show another's words to new readers, or the user must confirm it.
     """
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body

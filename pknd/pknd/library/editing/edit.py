@@ -1,4 +1,4 @@
-"""Edits of items: the next version has new content or fields, and keeps the rest."""
+"""Content of an edited item: the request's changes applied to the previous version."""
 
 from __future__ import annotations
 
@@ -35,10 +35,10 @@ from pknd.storage.store.store import Store
 
 
 def edited(store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView) -> Captured:
-    """Draft the next version; blocking, for a thread.
+    """Apply an edit request to a version, and return the content for the next one. Blocking.
 
     Raises:
-        DomainError: a file cannot be captured, or the item cannot become that.
+        DomainError: the file cannot be read, or the edit would change the audience or the type.
     """
     written = request.path is not None or request.text is not None
     was = held.record.audience or PUBLIC
@@ -74,12 +74,12 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Return the links that an edited item keeps beside those of its text."""
+    """Return the old links that an edit keeps: all if the text is unchanged, else only the origin."""
     return item.links if request.path is None and request.text is None else origin_of(item)
 
 
 def origin_of(item: Item) -> tuple[Cid, ...]:
-    """Return the item that a cutting was made of, which is the first of its links."""
+    """Return the item that an excerpt was taken from, as a tuple. It is empty for other items."""
     return () if item.derived_from is None else item.links[:1]
 
 
@@ -96,8 +96,7 @@ def _written(item: Item, request: EditRequest) -> Captured:
 
 
 def _title(store: Store, item: Item, captured: Captured) -> str:
-    """Choose the title: the one that a new text states, its heading if the old title was one, else the old
-    title."""
+    """Choose an edit's title: a stated one, else its heading if the old title was one, else the old."""
     if captured.stated_title:
         return captured.stated_title
     if captured.heading and _is_headed(store, item):
@@ -106,7 +105,7 @@ def _title(store: Store, item: Item, captured: Captured) -> str:
 
 
 def _is_headed(store: Store, item: Item) -> bool:
-    """Tell whether the heading of the text is the title."""
+    """Tell whether an item's title is the heading of its stored text."""
     payload, files = item.payload, store.files
     if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
         return False
@@ -120,7 +119,7 @@ def _is_headed(store: Store, item: Item) -> bool:
 
 
 def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
-    """Keep the content, for an edit of title or tags alone."""
+    """Load a version's existing content, for an edit that changes only title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
         # It may be a film: the next version has the same blocks.

@@ -1,4 +1,4 @@
-"""The merge of a file's new version with the edits that people made to its item.
+"""Merging of a source file's new version with the edits made to its item in pkn.
 
 The file's own text stays a version, because it is the base for the file's next change.
 """
@@ -24,7 +24,7 @@ _MERGED = "merged with edits that are not in the file"
 
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
-    """Publish the merge, so that earlier programs show both changes too. Return what to tell the user."""
+    """Merge a file's new version with concurrent edits and publish that. Return a notice for the user."""
     files, me = env.store.files, env.keys.author
 
     def plan(db: sqlite3.Connection) -> Draft | Notice | None:
@@ -50,7 +50,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
 ) -> Joined | None:
-    """Merge over a base that stayed with the earlier item. Readers lack it, so only the owner can."""
+    """Merge a file's new version with edits when their common base predates an audience change."""
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)
     if came is None or came.record.item_id not in earlier or is_notice(came.record):

@@ -1,4 +1,4 @@
-"""Moves between folders: the next version of an item differs in its path alone."""
+"""Moving of items between folders, by writing a version that differs only in its path."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
 
 _BATCH = 100
-"""Versions that are stored together."""
+"""Number of versions stored in one transaction."""
 
 
 async def file_items(
     store: Store, publisher: Publisher, folders: Mapping[Cid, str]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
-    """Put each item into its folder, and tell of those that stay. No content has to be on this machine."""
+    """Move each item into its folder. Yield progress, and the items that could not be moved."""
     done = 0
     for batch in parts(list(folders), _BATCH):
         made = []
@@ -56,7 +56,7 @@ async def file_items(
 
 
 def _placing_head(found: Sequence[Held]) -> Held | None:
-    """Choose a head that has the present folder. After another one, a move back would change nothing."""
+    """Choose, among an item's current versions, one that is in the folder where the item shows."""
     shown, heads = [one.record for one in found if one.shown], [one for one in found if one.head]
 
     def path_at(*some: Held) -> str | None:

@@ -1,4 +1,4 @@
-"""Interface of the item service, for the packages below it that write through it."""
+"""Interface of `Items`, so that lower packages can call it without an import cycle."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pknd.library.publishing.publisher import Draft
 
 
 class ItemService(Protocol):
-    """Implemented by `Items` in `library/items.py`."""
+    """Methods of `Items` (`library/items.py`) that lower packages call."""
 
     contents: ContentReader
     attaching: Attaching

@@ -1,4 +1,4 @@
-"""The version that takes the place of several: which ones it merges, and what becomes of their fields."""
+"""Planning of a merge: which versions it combines, and the title and tags of the result."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ _MARKDOWN = "text/markdown"
 
 @value_class
 class Merging:
-    """Versions to merge into one of the item of `held`.
+    """Set of versions to merge into the item of `held`.
 
-    `own` are that item's; `others` those of cuttings of it, or of the item that it was cut from. `found` are
-    all versions of the item, `known` those of the others too. `numbers` are those that `pkn history` shows.
+    `own` belong to that item, and `others` to its excerpts or its origin. `found` are all versions of the
+    item, and `known` adds all those of the others. `numbers` are as in `pkn history`.
     """
 
     held: Held
@@ -50,7 +50,7 @@ class Merging:
         return (*self.own, *self.others)
 
     def cut_from(self, held: Held) -> Cid | None:
-        """The version that one of `others` was cut from; None for the item that this one was cut from."""
+        """Return the version that the excerpt `held` was taken from. None if `held` is this item's origin."""
         item, other = self.held.record.body, held.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
             return None
@@ -62,10 +62,10 @@ class Merging:
 
 
 def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: AuthorId) -> Merging:
-    """Find the versions that a request means.
+    """Find the versions to merge: those in `others`, or else all current ones of the item.
 
     Raises:
-        DomainError: the user may not continue the item, there is nothing to merge, or it is unrelated.
+        DomainError: the user may not edit the item, there is nothing to merge, or a version is unrelated.
     """
     held = find_item(db, ref)
     check_may_continue(db, held, me)
@@ -107,7 +107,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: Auth
 def merged_draft(
     db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
 ) -> tuple[Draft, tuple[str, ...]]:
-    """The next version with a merged text, and what to tell the user. `texts` has those of the versions."""
+    """Draft the version that holds a merged text. Also return notices about conflicting titles."""
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record
@@ -170,7 +170,7 @@ def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
 
 
 def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
-    """Refuse to show somebody's words to more people than their author did."""
+    """Refuse a merge that would show a text to more people than its author chose."""
     audience = other.record.audience or PUBLIC
     target = held.record.audience or PUBLIC
     if audience == PUBLIC or target == PRIVATE:

@@ -1,4 +1,4 @@
-"""Dropping the user's old versions of an item, and finding versions that were shared with hidden comments."""
+"""Deletion of the user's old versions, and alerts about versions shared with hidden comments."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class OldVersions:
         self._items = items
 
     async def drop(self, ref: str) -> Dropped:
-        """Delete the user's versions before the current one, here and at the readers.
+        """Delete the user's old versions of an item, on this machine and on its readers'.
 
         Raises:
             DomainError: the user wrote none, or the item has several current versions.
@@ -82,7 +82,7 @@ class OldVersions:
         return Dropped(item, len(old), tuple(notes))
 
     def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
-        """Tell of suggestions and friends' edits: their diffs have lines of old versions."""
+        """Warn that other people's suggestions still quote lines of the deleted versions."""
         names = {
             self._publisher.people.name(one.record.author)[0]
             for held in items
@@ -93,7 +93,7 @@ class OldVersions:
         return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
     async def _drop_before(self, notice: Held) -> list[Cid]:
-        """Drop the user's versions of an item that has moved."""
+        """Delete the user's old versions of an item that ends in a redirect notice."""
         found = await self._env.store.read(partial(versions, item=notice.record.item_id))
         me = self._env.keys.author
         own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
@@ -112,7 +112,7 @@ class OldVersions:
             )
 
     async def alerts(self) -> list[Alert]:
-        """Name the user's items whose readers got hidden comments from an earlier program."""
+        """Report the user's items that an earlier release shared together with their hidden comments."""
         store, found = self._env.store, dict[Cid, str]()
         own = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
         own += f"({ITEM_KIND_LIST})"
@@ -134,7 +134,7 @@ class OldVersions:
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Held, list[Cid], list[Held]]:
-        """Find the current version, the user's old ones from the oldest on, and those of other people."""
+        """Return an item's current version, the user's old ones (oldest first), and other people's."""
         item, me = find_item(db, ref).record.item_id, self._env.keys.author
         found = versions(db, item)
         others = [one for one in found if one.record.author != me]

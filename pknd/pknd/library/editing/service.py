@@ -1,4 +1,4 @@
-"""Texts by several people, as the control API has them: merge, cut, and compare versions."""
+"""Service behind the control API's routes to merge, excerpt and compare versions."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ from pknd.storage.store.records.lookup import Held, versions
 
 
 class Editing:
-    """`items` has the contents, and says what was written."""
+    """Service that merges, excerpts and compares versions, and decides on suggestions."""
 
     def __init__(
         self,
@@ -70,7 +70,7 @@ class Editing:
         return await self.old_versions.drop(ref)
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
-        """Merge versions of an item; while there are conflicts nothing is written."""
+        """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""
         me, store = self._env.keys.author, self._env.store
         named = await store.read(
             lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
@@ -109,7 +109,7 @@ class Editing:
         return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
-        """Publish a part of an item as one's own, with where it comes from."""
+        """Publish an excerpt of an item as the user's own item, with a link to its origin."""
         store, default = self._env.store, self._config.config.default_audience
         held = await store.read(lambda db: find_item(db, ref))
         if request.audience is not None:
@@ -124,7 +124,7 @@ class Editing:
         return await self._items.told(made.record, (*notes_on(captured), *notes))
 
     async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
-        """Compare two versions of an item: the last change where none are named."""
+        """Compare two versions of an item. By default, compare the current one with the one before."""
 
         def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int]]:
             held = find_item(db, ref)
@@ -191,7 +191,7 @@ class Editing:
 
 
 def _check_new(merging: Merging, texts: VersionTexts) -> None:
-    """Refuse to merge cuttings that were merged before, or that only leave out."""
+    """Refuse to merge excerpts that add nothing to the item."""
     if not merging.others or len(merging.own) > 1:
         return
     whole = texts.known[merging.own[0].record.id] or ""
@@ -200,7 +200,7 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
 
 
 async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
-    """Have a cutting count as the whole text with its changes: what it left out is not to go."""
+    """Extend an excerpt's text with the lines that it omits, so that a merge does not delete them."""
     if origin is not None:
         await texts.look_for(origin)
         whole, part = texts.known[origin], texts.known[cutting.record.id]

@@ -1,4 +1,4 @@
-"""A change that goes to an item's owner as a comment."""
+"""Sending of a suggested edit to an item's owner, as a comment that carries a patch."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _FETCH_SECONDS = 30.0
 _MESSAGE_BYTES = 1000
 _WORDING_BYTES = 2000
 _AROUND_CHARS = 40
-"""Of unchanged text beside a change in words."""
+"""Characters of context on each side of a change, in its plain-text description."""
 
 
 async def suggest(
@@ -53,7 +53,7 @@ async def suggest(
     """Send an edit to the owner of an item.
 
     Raises:
-        DomainError: the item is the user's or no text, or the change is empty or too large.
+        DomainError: the item is the user's own or not a text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, held.record.item_id
     owner = await store.read(lambda db: owner_of(db, item) or held.record.author)
@@ -127,7 +127,7 @@ def _comment(
     audience: str,
     readers: Readers,
 ) -> tuple[Comment, tuple[str, ...]]:
-    """Make the comment, and say what it leaves out; blocking."""
+    """Build the comment that carries an edit as a patch, and warnings for its writer. Blocking."""
     held = base.versions[0]
     if not isinstance(item := held.record.body, Item):
         raise TypeError(f"a {held.record.kind} is no item")
@@ -183,7 +183,7 @@ def _comment(
 
 
 def _in_words(patch: Patch) -> str:
-    """Word a change for programs that show a comment's text alone."""
+    """Describe a patch in plain text, for earlier releases that show only a comment's text."""
     parts = [f"Title: {patch.title}"] if patch.title else []
     parts += [f"Add the tag {tag}" for tag in patch.tags_added]
     parts += [f"Remove the tag {tag}" for tag in patch.tags_removed]

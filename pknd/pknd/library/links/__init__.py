@@ -1,1 +1,1 @@
-"""Links and mentions: the item or person that each one means."""
+"""Resolution of links to items, and of mentions to people."""

@@ -1,4 +1,4 @@
-"""Notes that a text shows within itself: `![[Note]]`, `![[Note#Heading]]` and `![[Note#^block]]`."""
+"""Notes embedded in another text by `![[Note]]`, `![[Note#Heading]]` or `![[Note#^block]]`."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from pknd.formats.html.sections import section
 from pknd.library.links.resolved import EMBEDDED, Links
 
 MOST_EMBEDS = 40
-"""In one page, at all levels together. Further ones stay links."""
+"""Limit for one rendered item, over all levels of nesting. Further embeds stay links."""
 MOST_LEVELS = 4
 _MOST_CHARS = 2_000_000
-"""Of all texts that are read for one page."""
+"""Limit on the total size of the notes embedded in one rendered item."""
 _PLACE = re.compile(r'<div id="text-embedded-note-([0-9]{1,2})"></div>')
-"""The cleaner escapes quotes in attributes and brackets in words, so this matches only an element."""
+"""Placeholder of an embedded note. The sanitizer escapes its characters in text and attributes."""
 _WITHIN = re.compile(r'href="((?:\[\[)?#[^"]*)"')
 _ID = re.compile(r'(<[a-z][^<>]*?)\sid="[^"]*"')
 
 
 @value_class
 class Text:
-    """A rendered text that is not clean yet. A `remark` stands beside its title where it is embedded."""
+    """Item rendered as HTML, not sanitized yet. `remark` is shown beside its title when it is embedded."""
 
     item: str
     title: str
@@ -40,7 +40,7 @@ class Text:
 
 
 class Embeds:
-    """The embedded notes of one page. `load` gives None for an item that the page must not show."""
+    """Loader of the notes embedded in one item. `load` returns None for an item that must not show."""
 
     def __init__(self, load: Callable[[str], Awaitable[Text | None]]) -> None:
         self._load = load
@@ -48,7 +48,7 @@ class Embeds:
         self._count = self._chars = 0
 
     async def gather(self, text: Text, around: tuple[tuple[str, str], ...] = ()) -> Text:
-        """Load the notes that a text embeds, and mark their places."""
+        """Load the notes that a text embeds, recursively, and put placeholders for them in its HTML."""
         if "<img" not in text.html:
             return text
         around = (*around, (text.item, text.part))
@@ -81,7 +81,7 @@ class Embeds:
 
 
 def assembled(text: Text, clean: Callable[[str, Links], str]) -> Markup:
-    """Clean a text and each of its embedded notes with their own links, and join them; blocking."""
+    """Sanitize a text and its embedded notes, and combine them into one piece of HTML. Blocking."""
     notes = {str(number): note for number, note in enumerate(text.embedded)}
 
     def framed(place: re.Match[str]) -> str:
@@ -98,7 +98,7 @@ def assembled(text: Text, clean: Callable[[str, Links], str]) -> Markup:
 
 
 def _without_anchors(markup: str, item: str) -> str:
-    """Remove the ids of an embedded note, and lead its links to them to the note's own page."""
+    """Remove an embedded note's HTML ids, and point its `#` links at the note itself."""
     markup = _WITHIN.sub(lambda link: f'href="pkn:{item}#{anchor_in(html.unescape(link[1]))}"', markup)
     return _ID.sub(r"\1", markup)
 

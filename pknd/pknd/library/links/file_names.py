@@ -1,7 +1,6 @@
-"""From links to files: the names by which programs for notes call a file.
+"""Resolution of links to files, in the styles of Obsidian, Logseq, Hugo and similar programs.
 
-A folder of notes may be written by any of them, so each form is tried, the exact ones first. Letter case and
-the two ways to write an accent make no difference.
+Each style is tried, exact matches first. Letter case and Unicode normalization are ignored.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 
 FOLDER_NOTES = ("index", "readme")
-"""Notes that a link to their folder means."""
+"""Names of the note that a link to a folder leads to."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
 _DRIVE = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
 _OPENED_BY = ("obsidian:", "file:", "dendron:")
@@ -30,13 +29,13 @@ _BETWEEN_WORDS = re.compile(r"[\s_-]+")
 _WIKI_PART = re.compile(r"\\?\|")
 
 _Numbers = int | tuple[int, ...]
-"""One file mostly, so that a large folder takes little memory."""
+"""File numbers under one key. A single one is a bare int, to save memory."""
 
 
 class Names:
-    """Index of files by name. Each has a number, in the order in which they were added.
+    """Index that resolves links to files. Files are numbered in the order in which they are added.
 
-    `roots` are folders that a path may begin from.
+    `roots` are the folders that a link's path may be relative to.
     """
 
     def __init__(self, roots: Iterable[str] = ()) -> None:
@@ -51,13 +50,13 @@ class Names:
         self._loose: dict[str, _Numbers] | None = None
 
     def add(self, path: str) -> int:
-        """Add a file, whose number this returns."""
+        """Add a file and return its number."""
         self.paths.append(path)
         self._called.append(())
         return len(self.paths) - 1
 
     def call(self, number: int, names: Sequence[str]) -> None:
-        """Set the aliases and titles of a file, before the next `find`."""
+        """Set the aliases and titles of a file. Call it before the next `find`."""
         self._called[number] = names
 
     def _index(self, number: int) -> None:
@@ -77,7 +76,7 @@ class Names:
                 _put(self._by_alias, alias, number)
 
     def find(self, link: str, path: str) -> int | None:
-        """The file that a link in the file at `path` means; None where that is none of these."""
+        """Return the number of the file that a link in the file `path` points to, if any."""
         # Indexed only now: many folders have no links.
         for number in range(len(self._folded), len(self.paths)):
             self._index(number)
@@ -86,7 +85,7 @@ class Names:
         return None if found is None else self._as_written(found, link, path)
 
     def _as_written(self, found: int, link: str, path: str) -> int:
-        """Of files whose paths differ only in letter case, the one that the link spells."""
+        """Choose among files whose paths differ only in letter case, by the link's spelling."""
         same = self._folded[found]
         twins = [one for one in _numbers(self._by_path.get(_key(same))) if self._folded[one] == same]
         if len(twins) < 2:
@@ -139,7 +138,7 @@ class Names:
         return None
 
     def _at_path(self, target: str, place: str) -> int | None:
-        """By path: beside the file, as on the site that is made of the folder, from a root, or anywhere."""
+        """Find a file by path: relative to the linking file or to a root, or else by the path's end."""
         folder, rest = posixpath.dirname(place), target.strip("/")
         bases = [folder, _without_suffix(place)] if not target.startswith("/") else []
         if target.startswith("/"):
@@ -166,7 +165,7 @@ class Names:
         return None
 
     def _by_any_name(self, name: str, place: str, *, only: bool) -> int | None:
-        """By name, wherever the file lies. `only`: not where several have it, for a path was meant."""
+        """Find a file by name or alias in any folder. With `only`, give up if several files match."""
         if "/" in name:
             for base in (posixpath.dirname(place), *self._roots):
                 if (one := self._exactly(posixpath.normpath(f"{base}/{name}"), place)) is not None:
@@ -195,7 +194,7 @@ class Names:
         return self._best(found, place, name)
 
     def _loosely(self) -> dict[str, _Numbers]:
-        """Names as they are in addresses, where a hyphen may stand for a space."""
+        """Return the index of names with spaces and underscores as hyphens, as in URLs."""
         if self._loose is None:
             self._loose = {}
             for name, numbers in self._by_name.items():
@@ -204,8 +203,7 @@ class Names:
         return self._loose
 
     def _best(self, numbers: _Numbers | None, place: str, wanted: str) -> int | None:
-        """The file that is meant by a name that several have: of the suffix that was written, in the same
-        folder, by the shortest path."""
+        """Choose among files of one name: prefer the link's suffix, the same folder, a short path."""
         found = _numbers(numbers)
         if len(found) < 2:
             return found[0] if found else None
@@ -222,7 +220,7 @@ class Names:
 
 
 def key_of(path: str) -> str:
-    """Spell a path as it is compared: folded, and without the suffix of a note."""
+    """Normalize a path for comparison: case-folded, and without a note suffix such as `.md`."""
     return _key(_folded(path))
 
 
@@ -241,7 +239,7 @@ def _numbers(found: _Numbers | None) -> tuple[int, ...]:
 
 
 def _slashed(path: str) -> str:
-    r"""Spell a path of the disk as a link does: `C:\notes` is `/C:/notes`."""
+    r"""Write a file path in the form of a link: `C:\notes` becomes `/C:/notes`."""
     return path if path.startswith("/") or os.sep not in path else "/" + path.replace(os.sep, "/").lstrip("/")
 
 
@@ -250,7 +248,7 @@ def _folded(text: str) -> str:
 
 
 def _named(name: str) -> str:
-    """A name that is not a path, as aliases are kept."""
+    """Normalize an alias or title for lookup."""
     return " ".join(_folded(name).strip("/ ").split())
 
 
@@ -264,7 +262,7 @@ def _spelled(path: str) -> list[str]:
 
 
 def _key(path: str) -> str:
-    """What files are looked for by: site generators leave out the `_` before the name of a folder."""
+    """Make a path's lookup key. Drop a note suffix, and a name's leading `_` as site generators do."""
     return _without_suffix(path).replace("/_", "/").removeprefix("_")
 
 
@@ -273,7 +271,7 @@ def _loose(name: str) -> str:
 
 
 def _other_names(stem: str) -> Iterator[str]:
-    """By what else a file is called, as its name alone shows (in lower case)."""
+    """Yield the aliases that a file name implies, such as the date of a journal file."""
     if "%" in stem:
         yield _named(unquote(stem))
     if "___" in stem:
@@ -298,7 +296,7 @@ _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct",
 
 
 def _readings(href: str) -> Sequence[str]:
-    """What an href may mean: `#` and `?` may be of the name, or begin what follows it."""
+    """List the paths that an href may mean. `#` and `?` may be part of a file name, or end it."""
     plain = href.partition("#")[0]
     bare = plain.partition("?")[0]
     found = [one for each in (href, plain, bare) for one in (unquote(each), each) if one]
@@ -307,7 +305,7 @@ def _readings(href: str) -> Sequence[str]:
 
 
 def _opened(href: str) -> str:
-    """The path in an address that opens a file in a program."""
+    """Extract the file path from a `file:`, `obsidian:` or `dendron:` URL."""
     if href.lower().startswith("file:"):
         path = href[5:]
         return "/" + path.lstrip("/") if path.startswith("//") else path

@@ -1,6 +1,6 @@
-"""Targets of links that a record does not spell out, found by the names of the items that it links to.
+"""Guessing of link targets for old records, by the names of the items that they link to.
 
-Earlier programs signed only a list of items, in the order of their first mention.
+Earlier releases signed only a list of linked items, in the order of their first mention.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from pknd.library.links.file_names import FOLDER_NOTES, Names, key_of
 
 _Path = tuple[str, ...]
 _MOST_SPELLINGS = 100
-"""More paths than items of one name. Each is compared with each."""
+"""Limit on surplus link paths for one name, since each is compared with every other."""
 
 
 def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:
-    """Match all links of a text to items. `in_order`: the items are in the order of their links.
+    """Match a text's links to `items` by name. With `in_order`, the items are in the links' order.
 
     A link stays without a target rather than getting a wrong one.
     """
@@ -50,7 +50,7 @@ def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) 
 
 
 def path_in(href: str) -> _Path:
-    """Return the folders and the name that a link has, without anchor and without the suffix of a note."""
+    """Split a link's path into its normalized parts, without anchor and note suffix."""
     written = href[2:-2].partition("|")[0].rstrip("\\") if href.startswith("[[") else href.partition("?")[0]
     return tuple(key_of(posixpath.normpath(unquote(written.partition("#")[0]).strip())).split("/"))
 
@@ -60,7 +60,7 @@ def _has_suffix(href: str) -> bool:
 
 
 def _group(name: str) -> str:
-    """Notes that stand for their folder are one group, which has no name."""
+    """Return the key that groups files by name. `index` and `readme` share the empty key."""
     return "" if name in FOLDER_NOTES else name
 
 
@@ -69,7 +69,7 @@ def _without_index(path: _Path) -> _Path:
 
 
 def _by_file(paths: Mapping[_Path, list[str]]) -> list[list[str]]:
-    """Join the paths that may spell one file: from the top and from beside it, or with too many `..`."""
+    """Group the links whose paths may mean the same file, such as an absolute and a relative one."""
     files: dict[_Path, list[str]] = {}
     for path, hrefs in paths.items():
         files.setdefault(next((one for one in files if _is_same(one, path)), path), []).extend(hrefs)

@@ -1,4 +1,4 @@
-"""The people whom `@Name` means (SPEC, Records, Mentions)."""
+"""Resolution of `@Name` to people (SPEC, Records, Mentions)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
 from pknd.social.trust.view import PeopleView
 
 KEY_CHARS = 6
-"""The end of a did:key that tells two people of one name apart: `@Anna#x7Kq2b`."""
+"""Length of the key suffix that tells two people of one name apart: `@Anna#x7Kq2b`."""
 _NAME_CHARS = 128
 _KEY = re.compile(rf"#([^\W_]{{{KEY_CHARS}}})\b")
 _END = re.compile(NAME_END)
@@ -26,7 +26,7 @@ _ALIKE = 0.85
 
 @value_class
 class Named:
-    """`@Name` at an offset of a text, with all whom it can mean. Only the user knows a `private` name."""
+    """One `@Name` in a text, with the people it can mean. `private`: only the user knows that name."""
 
     start: int
     written: str
@@ -35,7 +35,7 @@ class Named:
 
 
 class Names:
-    """Names of some people, as the readers of an audience know them. `readers` go before their namesakes."""
+    """Index of people by the names that an audience knows. If two share a name, one in `readers` wins."""
 
     def __init__(
         self,
@@ -56,12 +56,12 @@ class Names:
             self._private[folded(view.name(one)[0])].add(one)
 
     def public(self, person: AuthorId) -> str:
-        """Return the name in the circle or the profile, never a petname."""
+        """Return a person's name in the circle or their profile, never the user's nickname for them."""
         name = self._in_circle.get(person) or self._view.names.get(person) or ""
         return " ".join(re.sub(r"^\W+|[][<>`*\\]", "", name).split()) or "somebody"
 
     def to_write(self, person: AuthorId) -> str:
-        """Return the words that mention this person and no other."""
+        """Return the `@Name` that mentions exactly this person, with a key suffix if needed."""
         name = self.public(person)
         is_plain = self._meant(folded(name)) == (person,)
         return f"@{name}" if is_plain else f"@{name}#{did_key(person)[-KEY_CHARS:]}"
@@ -72,7 +72,7 @@ class Names:
         return self._meant(alike[0])[0] if alike else None
 
     def in_text(self, text: str) -> Iterator[Named]:
-        """Yield the longest known name after each sign, or else its first word."""
+        """Yield each `@Name` in a text: the longest known name after the `@`, or else one word."""
         for start, following in pairwise([*at_signs(text), len(text)]):
             # Ending near the next sign keeps the work linear.
             rest = text[start + 1 : min(start + _NAME_CHARS, following + 2)].partition("\n\n")[0]
@@ -109,7 +109,7 @@ class Names:
 def mentions_in(
     view: PeopleView, text: str | None, keys: Collection[AuthorId], audience: str | None
 ) -> tuple[Mention, ...]:
-    """Find the words of a text that stand for the people whom its record names."""
+    """Match the `@Name`s in a text to the mentioned people that its record lists in `keys`."""
     if not (keys and text):
         return ()
     found = Names(view, keys, audience or "").in_text(text)

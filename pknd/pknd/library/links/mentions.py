@@ -1,4 +1,4 @@
-"""Mentions in the user's own texts: their keys, the warnings about them, and completion."""
+"""Mentions in texts that the user writes: resolution to keys, warnings, and autocompletion."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _MOST_OFFERED, _MOST_WARNINGS = 8, 10
 
 @value_class
 class Readers:
-    """The people who are `known` to read a text. Further ones do if `through` trusts them."""
+    """Readers of a text: the `known` people, and anyone else whom the person `through` trusts."""
 
     audience: str
     known: frozenset[AuthorId]
@@ -42,7 +42,7 @@ class Readers:
 
 @value_class
 class Offer:
-    """A person to mention: the user's name for them, a hint, and the words for the text."""
+    """Autocompletion entry for a mention: the person's name, a hint, and the text to insert."""
 
     label: str
     detail: str
@@ -50,7 +50,7 @@ class Offer:
 
 
 def readers_for(view: PeopleView, audience: str) -> Readers:
-    """Return the readers of a text that the user publishes."""
+    """Return the readers of a text that the user publishes for `audience`."""
     return Readers(audience, (view.neighbours if audience == PUBLIC else view.readers(audience)) | {view.me})
 
 
@@ -72,7 +72,7 @@ def _names(view: PeopleView, readers: Readers) -> Names:
 
 
 def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, ...]:
-    """List the keys for a text's record. Its readers learn no key of a person who is not among them."""
+    """List the keys of the people that a text mentions. Leave out those who cannot read it."""
     if "@" not in text:
         return ()
     found = _names(view, readers).in_text(text)
@@ -81,7 +81,7 @@ def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, 
 
 
 def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
-    """Add the mentions of an item's title and text. Attached files and program code have none."""
+    """Add to an item the people mentioned in its title and text. Attachments and code have none."""
     text = (
         _with_title(body, (captured.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(captured.kind, body) else ""
     )
@@ -91,9 +91,9 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Keep the mentions of people who wrote on an item or are named in it, for a text by other people.
+    """Keep only mentions of people who already wrote on an item or were mentioned in it.
 
-    Any further key would tell the writer whom the user trusts.
+    This is for text by other people. Any further key would tell its writer whom the user trusts.
     """
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
@@ -106,7 +106,7 @@ def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: Autho
 
 
 def _with_title(item: Item, text: str) -> str:
-    """Add a title that has names of its own. One that was taken from the text has lost the marks of code."""
+    """Prepend an item's title to its text if the title has mentions that the text lacks."""
     return (
         text if all(word in text for word in re.findall(r"@\w+", item.title)) else f"{item.title}\n\n{text}"
     )
@@ -117,7 +117,7 @@ def _is_prose(kind: str, item: Item) -> bool:
 
 
 def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
-    """Write each mention by petname with the person's own name. Words of the text `before` stay."""
+    """Replace the user's private nicknames in mentions by public names, except those in `before`."""
     if "@" not in text:
         return text
     names = _names(view, readers_for(view, PUBLIC))
@@ -128,7 +128,7 @@ def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
 
 
 def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str, ...]:
-    """Tell the writer of each mention that may not reach its person."""
+    """List warnings about mentions that may not reach their person, such as ambiguous names."""
     if "@" not in text:
         return ()
     names, told = _names(view, readers), mentioned(view, text, readers)
@@ -158,20 +158,23 @@ def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str
 def comment_mentions(
     db: sqlite3.Connection, view: PeopleView, item: Cid, text: str
 ) -> tuple[tuple[AuthorId, ...], tuple[str, ...]]:
-    """Return the keys for a comment on an item, and the warnings for its writer."""
+    """Return the keys of the people that a comment mentions, and warnings for its writer."""
     readers = readers_of(db, view, item)
     return mentioned(view, text, readers), mention_warnings(view, text, readers)
 
 
 class Mentions:
-    """Mentions for a writer. A text is for the readers of `item`, or else for the audience `to`, as typed."""
+    """Service that completes and checks mentions as the user types.
+
+    In each method the text is for the readers of `item` if that is given, or else for the audience `to`.
+    """
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
         self._store = env.store
         self._people = people
 
     async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[Offer]:
-        """Offer the people of whose name a word begins so, readers first."""
+        """Suggest people with a word in their name that starts with `typed`, readers of the text first."""
         view, begun = self._people.view, " " + folded(typed.removeprefix("@"))
 
         def work(db: sqlite3.Connection) -> list[Offer]:
@@ -194,7 +197,7 @@ class Mentions:
         return await self._store.read(work)
 
     def words_for(self, person: str) -> str:
-        """Return the words that mention a did:key for any readers."""
+        """Return the `@Name` that mentions the person with this did:key."""
         view = self._people.view
         return _names(view, readers_for(view, PUBLIC)).to_write(parse_did_key(person))
 
@@ -208,7 +211,7 @@ class Mentions:
         )
 
     async def warnings_on(self, record: Record) -> tuple[str, ...]:
-        """Warn about the mentions of a version that was written. Warnings of the one before are left out."""
+        """Warn about the mentions in a new version, omitting warnings that its predecessor had too."""
         view = self._people.view
         readers = readers_for(view, record.audience or PUBLIC)
 
@@ -221,7 +224,7 @@ class Mentions:
         return await self._store.read(work)
 
     async def publishable(self, request: _Request, edited: str = "") -> _Request:
-        """Take the petnames out of the new mentions in a typed title and text."""
+        """Replace the user's private nicknames in a request's new mentions by public names."""
         view, typed = self._people.view, (request.title, request.text)
         if not any("@" in part for part in typed if part):
             return request

@@ -1,4 +1,4 @@
-"""Links and embedded files of a text, as items."""
+"""Rewriting of a rendered text's links and embedded files, so that they lead to items."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pknd.library.links.titles import name_in_link, names_file
 from pknd.storage.store.records.links import linked_ids
 
 PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/svg+xml")
-"""Pictures that browsers draw."""
+"""Media types of pictures that browsers can display."""
 EMBEDDED = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
 _LINK = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
 _NOTES = ("text/markdown", "text/plain")
@@ -27,9 +27,9 @@ _SCHEME = "pkn:"
 
 
 class Links:
-    """Addresses of the items that a text links to, by what the text calls them.
+    """Resolved links of one text: a map from each link as written to its item.
 
-    `missing` has the addresses at which the reader can make missing pages, or "". An export has none.
+    `missing` maps links to nonexistent pages to the URL for creating them, or to "". Exports pass None.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class Links:
         return named if named in self._linked else _ID_START + named.removeprefix(_ID_START)
 
     def find(self, href: str) -> str | None:
-        """Return the address of that item in the page."""
+        """Return the URL in the web interface that a link leads to."""
         item = self.item(href)
         return (
             (self._missing.get(link_key(href)) or None) if item is None else f"/items/{quote(item, safe='')}"
@@ -60,14 +60,14 @@ class Links:
         return item in self._linked and self._linked[item].media_type in _NOTES
 
     def in_place(self, rendered: str) -> str:
-        """Turn embedded recordings and films into players, and other items that are no pictures into links.
+        """Turn `<img>` tags for audio and video into players, and those for other non-pictures into links.
 
-        Markdown writes all of them as pictures. The result still has to be cleaned.
+        Markdown renders every embed as a picture. The result still has to be sanitized.
         """
         return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
 
     def _link(self, link: re.Match[str]) -> str:
-        """Lead a copied address to the reader's own page, and say why a link leads to no item."""
+        """Turn a pasted item URL into a `pkn:` link, or add a tooltip that explains a broken link."""
         href, rest, words = link.groups()
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in words and (target := self._linked.get(address[1])):
@@ -105,7 +105,7 @@ class Links:
 
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Describe the held items that a record links to, and name the item of each link in its text."""
+    """Describe the stored items that a record links to, and map each link in its text to an item id."""
     linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
     return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
 
@@ -113,7 +113,7 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def described_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Describe those targets that this machine holds."""
+    """Describe the link targets that are stored on this machine, and map their links to their ids."""
     items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
@@ -123,6 +123,6 @@ def described_targets(
 
 
 def player_of(media_type: str | None) -> str | None:
-    """Name the HTML element that plays a content."""
+    """Return "audio" or "video", the HTML element that plays a media type, or else None."""
     kind = "audio" if media_type == "application/ogg" else (media_type or "").partition("/")[0]
     return kind if kind in ("audio", "video") else None

@@ -1,4 +1,4 @@
-"""Help for a writer of links: completion, the targets of a text that is not saved yet, and warnings."""
+"""Link support for the editor: autocompletion, targets in unsaved text, and warnings."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from pknd.storage.store.store import Store
 
 _MOST_COMPLETIONS = 10
 _MOST_COMMENTS, _MOST_COMMENT_LINKS = 200, 500
-"""With links, on one item. Those of strangers come last."""
+"""Limits on the comments and links resolved for one item. Comments by strangers come last."""
 _TYPED_CHARS = 200
 _UNFIT = re.compile(r"[\[\]|#\\`<*]")
-"""Signs that a wiki link would misread."""
+"""Characters that cannot be part of a name in a wiki link."""
 
 
 @value_class
@@ -44,7 +44,7 @@ class Completion:
 
 @value_class
 class DraftLinks:
-    """The links of a text as `ItemDetail` will have them."""
+    """Resolved links of an unsaved text or a comment, in the form that `ItemDetail` uses."""
 
     linked: tuple[Linked, ...]
     targets: dict[str, str]
@@ -53,7 +53,10 @@ class DraftLinks:
 
 
 class Linking:
-    """A text is for the audience `to` and lies in `folder`, unless it belongs to an `item`."""
+    """Service that completes and resolves links as the user types.
+
+    In each method the text belongs to `item` if that is given, or else is for the audience `to` in `folder`.
+    """
 
     def __init__(self, store: Store, people: CurrentView) -> None:
         self._store = store
@@ -62,7 +65,7 @@ class Linking:
     async def complete(
         self, typed: str, *, to: str = "", folder: str = "", item: str = ""
     ) -> list[Completion]:
-        """Offer items for the beginning of a link."""
+        """Suggest items whose names match the start of a link being typed."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> list[Completion]:
@@ -83,7 +86,7 @@ class Linking:
         return await self._store.read(work)
 
     async def draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
-        """Find the targets of a text without its hidden comments."""
+        """Resolve the links of an unsaved text. The caller has removed its hidden comments."""
 
         def work(db: sqlite3.Connection) -> DraftLinks:
             origin, before = self._origin(db, to, folder, item)
@@ -94,7 +97,7 @@ class Linking:
         return await self._store.read(work)
 
     async def in_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
-        """Find the targets of the comments on an item, by the id of each."""
+        """Resolve the links in an item's comments, keyed by comment id."""
         comments = [one for one in item.comments if "[[" in one.text or "bafyrei" in one.text]
         comments.sort(key=lambda one: one.distance is None)
 
@@ -112,7 +115,7 @@ class Linking:
         return await self._store.read(work) if comments else {}
 
     async def warnings(self, record: Record) -> tuple[str, ...]:
-        """Tell of the links in a new version that will not work for its readers."""
+        """Warn about the links in a new version that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
 
@@ -136,7 +139,7 @@ class Linking:
 
 
 def _link_to(item: Cid, title: str, path: str, titles: Titles) -> str:
-    """Write the shortest link that means this item and no namesake."""
+    """Write the shortest Markdown link that leads to this item and to no other of the same name."""
     whole = f"{path.rstrip('/')}/{title}"
     for name in (title, whole[1:], whole):
         if name == title and titles.is_in_several_folders(title):

@@ -1,4 +1,4 @@
-"""The table of a record that says which item each link means: reading it, and writing the next one."""
+"""Reading and writing of a record's link table, which maps each link in its text to an item."""
 
 from __future__ import annotations
 
@@ -39,16 +39,16 @@ from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
-"""For each link as it is written: an item's id, or a target as the table has it."""
+"""Map from each link as written to its target: an item id, or an entry of a link table."""
 
 _ENVELOPE_BYTES = 1280
-"""Of a record beside its body: keys, signature, audience, times, and 16 replaced versions."""
+"""Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
 _MOST_NEIGHBOURS = 5000
-"""Items that are tried by name for a text with more links than its record holds."""
+"""Limit on the items tried by name when a text has more links than fit in its record."""
 
 
 def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, Cid]:
-    """Find the items that the links in a record's text mean."""
+    """Map each link in a record's text to the item that it leads to."""
     if not isinstance(item := record.body, Item) or not (
         item.links or item.targets or record.replaces or "[[" in text
     ):
@@ -71,7 +71,7 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
 
 
 def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collection[str]) -> tuple[str, ...]:
-    """List the wiki links whose pages do not exist, as opposed to those that this machine lacks."""
+    """List a text's wiki links to pages that do not exist, as opposed to pages not received yet."""
     hrefs = [href for href in _page_links(links_of(text)) if href not in found] if "[[" in text else []
     table = _table(db, record) if hrefs else {}
     return tuple(href for href in hrefs if _goes_by_name(db, href, None, table.get(link_key(href))))
@@ -80,7 +80,7 @@ def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collect
 def draft_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Find the items and the missing pages that a text without a table links to. It follows `before`."""
+    """Resolve the links of an unsaved edit of `before`. Return the targets and the missing pages."""
     stated = next_targets(db, hrefs, None, [before.id] if before else [])
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
@@ -97,7 +97,7 @@ def draft_targets(
 def comment_targets(
     db: sqlite3.Connection, about: Record, author: AuthorId, text: str
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Find the items and the missing pages that a comment on an item links to."""
+    """Resolve the links in a comment. Return the targets, and the links to missing pages."""
     hrefs = [href for href in local_hrefs(links_of(text)) if href.startswith(("[[", "pkn:"))]
     if not hrefs:
         return {}, ()
@@ -113,7 +113,7 @@ def with_titles(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Give the links that no file or earlier version explains the item of their name, else that name."""
+    """Resolve a new text's remaining links by title. One that matches no item keeps its name as target."""
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
@@ -135,7 +135,7 @@ def with_titles(
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
-    """Tell whether a new version would give readers a link that they lack now."""
+    """Tell whether a record's link table lacks any of the `wanted` targets."""
     table = _table(db, record)
     doubted = [
         href
@@ -145,14 +145,14 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
         and (key in table or TRUNCATED not in table)
     ]
     found = _for_any_reader(db, record, list(wanted)) if doubted else {}
-    # A moved note links to the copy of an attachment that its readers have.
+    # After an audience change a note links to the copy of an attachment that its readers have.
     return any(found.get(href) not in (wanted[href], *later_items(db, Cid(wanted[href]))) for href in doubted)
 
 
 def next_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
 ) -> Targets:
-    """Find the targets for a new text: among the files around `path`, else as in the versions `before`."""
+    """Resolve a new text's links by the files near `path`, or else as in the earlier versions `before`."""
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
     if path is not None and len(found) < len(hrefs):
         files = PublishedNames(db, path)
@@ -179,7 +179,7 @@ def next_targets(
 
 
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
-    """Add links and their table to the finished body of a version of `item`."""
+    """Add the linked items and the link table to the otherwise finished body of a version."""
     ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
     links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
     if item is None and not links and set(targets.values()) <= {NOWHERE}:
@@ -199,7 +199,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find the handle that the next version of an item repeats."""
+    """Find an item's handle: the temporary id by which texts signed before it link to it."""
     row = db.execute(
         "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
         " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
@@ -209,7 +209,7 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
 
 
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
-    """Read the current versions of those items that are held."""
+    """Read the current version of each of these items that is stored."""
     newest = "SELECT block FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 1"
     rows = ((cid, db.execute(newest, (cid,)).fetchone()) for cid in ids)
     return {cid: body for cid, row in rows if row and isinstance(body := decoded(row[0]).body, Item)}
@@ -233,7 +233,7 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
 
 
 def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
-    """Read a version's table. An edit by an earlier program has none, and inherits it."""
+    """Read a version's link table. An edit by an earlier release inherits the previous table."""
     packed = record.body.targets if isinstance(record.body, Item) else None
     if packed is None and record.replaces:
         earlier = (
@@ -246,7 +246,7 @@ def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
 
 
 def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
-    """Match links to the linked items by the files that they came from, which only the author knows."""
+    """Resolve links by the paths of the linked items' source files, which only the author knows."""
     place = path_of(db, record.item_id)
     if place is None:
         return {}
@@ -259,7 +259,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 
 def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
-    """Read the items that the first author wrote for the same readers at about the same time."""
+    """Read the items that a record's first author wrote for the same audience at about the same time."""
     first = versions(db, record.item_id)[-1].record
     rows = db.execute(
         f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
@@ -276,7 +276,7 @@ def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
-    """Tell whether a reader looks a link up. A target that this machine lacks gives way to no namesake."""
+    """Tell whether to resolve a link by title. Not so if its known target has merely not arrived."""
     target = item or stated or NOWHERE
     if target != NOWHERE and is_open(target):
         return True

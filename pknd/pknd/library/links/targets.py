@@ -1,4 +1,4 @@
-"""Targets of links: items named by `pkn:` ids, and files that were published."""
+"""Resolution of links by `pkn:` id, and by the paths of published files."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ from pknd.storage.store.sources.source_files import sources_below
 _SCHEME = "pkn:"
 _WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MOST_NAMES = 50
-"""Of one file."""
+"""Limit on the aliases of one file."""
 _NAME_CHARS = 200
 _ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
 _VAULT_MARKS = (
     ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
     "mkdocs.yml", ".git",
 )  # fmt: skip
-"""Files and folders that programs for notes, and for sites made of notes, keep at the top of theirs."""
+"""Files and folders that mark the root of a notes folder or a static site."""
 
 
 def hrefs_of(captured: Captured) -> tuple[str, ...]:
-    """List the links of a captured file as written, without those into the web."""
+    """List the links in parsed content as written, except those to the web."""
     found = captured.links
     if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
         found = links_of(without_comments(captured.text, captured.media_type))
@@ -41,12 +41,12 @@ def hrefs_of(captured: Captured) -> tuple[str, ...]:
 
 
 def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
-    """Leave out links into the web, and those within the text."""
+    """Filter out links to the web, and links to anchors within the same text."""
     return tuple(href for href in hrefs if not href.startswith(_WEB))
 
 
 def names_of(captured: Captured) -> tuple[str, ...]:
-    """List the names by which links may call a file, besides its file name."""
+    """List the names besides its file name that links may use for a file: title, aliases, Org ids."""
     if captured.text is None:
         return ()
     names = [captured.title, *captured.aliases]
@@ -58,7 +58,7 @@ def names_of(captured: Captured) -> tuple[str, ...]:
 
 
 def named_item(href: str) -> Cid | None:
-    """Return the item that a `pkn:` link or a copied address names."""
+    """Return the item id in a `pkn:` link or in a URL copied from the web interface."""
     if address := ITEM_LINK.fullmatch(href):
         href = _SCHEME + address[1]
     if not href.startswith(_SCHEME):
@@ -71,7 +71,7 @@ def named_item(href: str) -> Cid | None:
 
 
 class PublishedNames:
-    """Index of the files that were published from the folder of a file, with the item of each."""
+    """Index that resolves a file's links to items, by the published files in the same notes folder."""
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
         roots = widest([*roots_of(db, path), vault_of(path) or path.parent])
@@ -89,7 +89,7 @@ class PublishedNames:
 
 
 def vault_of(path: Path) -> Path | None:
-    """Find the top folder of the notes around a file or folder, if a program has marked it."""
+    """Find the root of the notes folder above a path, by a marker such as `.obsidian` or `.git`."""
     home = Path.home()
     for folder in path.parents:
         if folder == home or folder == folder.parent:
@@ -100,7 +100,7 @@ def vault_of(path: Path) -> Path | None:
 
 
 def widest(folders: list[Path]) -> tuple[Path, ...]:
-    """Remove folders that lie in another one of them."""
+    """Keep only the folders that are not inside another of the given folders."""
     return tuple(_widest(sorted(set(folders), key=lambda folder: len(folder.parts))))
 
 

@@ -1,4 +1,4 @@
-"""Targets of links by title and path, among the items on this machine (SPEC, Records, Links by name)."""
+"""Resolution of links by title or path among the stored items (SPEC, Records, Links by name)."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, 
 from pknd.storage.store.records.owners import owner_of
 
 _MOST_LOOKUPS = 2000
-"""For one text, which may be a stranger's."""
+"""Limit on lookups for one text, which may be a stranger's."""
 _NO_NAME = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
-"""Addresses for other programs, and citations such as [[1]]."""
+"""Links that name no item: URLs for other programs, and citations such as [[1]]."""
 _FILE = re.compile(
     r"\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|m4a|ogg|wav|flac|mov|webm|zip|csv"
     r"|docx?|xlsx?|pptx?|od[tsp]|epub|canvas|base)$",
@@ -49,7 +49,7 @@ _NAMESAKES = (
 
 @value_class
 class Origin:
-    """The text that a link stands in. `owner` began its item."""
+    """Context of the text that contains a link. `owner` is the person who created its item."""
 
     author: AuthorId
     audience: str
@@ -57,7 +57,10 @@ class Origin:
     owner: AuthorId | None = None
 
     def may_name(self, audience: str) -> bool:
-        """Tell whether its record may have an item's id. Other circles and private notes stay unknown."""
+        """Tell whether this text's record may contain the id of an item with that audience.
+
+        The ids of private items, and of other circles' items, must not leak.
+        """
         return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
 
 
@@ -67,7 +70,7 @@ def origin_in(db: sqlite3.Connection, record: Record) -> Origin:
 
 
 class Namesake(NamedTuple):
-    """A version that has a name."""
+    """Candidate target of a link: a version whose title or file name matches."""
 
     item: Cid
     author: AuthorId
@@ -79,7 +82,7 @@ class Namesake(NamedTuple):
 
 
 def name_in_link(href: str, folder: str = TOP) -> str:
-    """Return the title or path that a link names, else "". A whole path begins with a slash."""
+    """Return the title or path in a link, or "". A relative path is resolved against `folder`."""
     if _NO_NAME.match(href):
         return ""
     is_wiki = href.startswith("[[")
@@ -92,14 +95,14 @@ def name_in_link(href: str, folder: str = TOP) -> str:
 
 
 def names_file(href: str) -> bool:
-    """Tell whether a link means a picture or another attachment."""
+    """Tell whether a link names a picture or another attachment, judging by its suffix."""
     return _FILE.search(name_in_link(href)) is not None
 
 
 class Titles:
-    """The items that the links of one text can mean: those of its writers and of their circles.
+    """Resolver of one text's links by title, among the items of its writers and their circles.
 
-    `friends`: also those of the user's trusted people and colleagues, who differ from machine to machine.
+    With `friends` it also searches the items of the user's contacts, which differ between machines.
     """
 
     def __init__(self, db: sqlite3.Connection, origin: Origin, *, friends: bool = False) -> None:
@@ -125,7 +128,7 @@ class Titles:
         return next(filter(None, map(self.called, dict.fromkeys(map(name_key, readings)))), None)
 
     def called(self, key: str) -> Namesake | None:
-        """Find the item whose folders and name end in `key`."""
+        """Find the best item whose path, with its name, ends in `key`."""
         self._lookups += 1
         if self._lookups > _MOST_LOOKUPS:
             return None
@@ -137,7 +140,7 @@ class Titles:
         return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
 
     def _named(self, name: str, above: str = "") -> list[Namesake]:
-        """List the versions with a name, in folders that contain `above`: each folder may have a README."""
+        """List the versions that have this name and whose folder path contains `above`."""
         if (name, above) not in self._namesakes:
             rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
             found = (self._present(Namesake(*row)) for row in rows.fetchall())
@@ -145,7 +148,7 @@ class Titles:
         return self._namesakes[name, above]
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Lead an old name on to the item that took the place of its own."""
+        """Redirect a match to the item that replaced it in an audience change, if one did."""
         if one.is_current or has_head(self._db, one.item):
             return one
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
@@ -178,7 +181,7 @@ class Titles:
 
 
 def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
-    """List the texts that link to an item without its id, mostly because they were written before it."""
+    """List the texts that link to an item by its title or path rather than by its id."""
     names = (
         "SELECT DISTINCT coalesce(folder, '') || name FROM record CROSS JOIN item_name"
         " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?"

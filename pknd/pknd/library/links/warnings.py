@@ -23,7 +23,7 @@ _MOST_NAMED = 5
 def link_warnings(
     db: sqlite3.Connection, view: PeopleView, origin: Origin, targets: Iterable[Cid], missing: Sequence[str]
 ) -> tuple[str, ...]:
-    """Name the linked items that have fewer readers, and the pages that do not exist."""
+    """Warn about links to items with fewer readers than the text, and to pages that do not exist."""
     narrower: dict[str, list[str]] = {}
     for cid in dict.fromkeys(targets):
         held = current_version(db, cid)
@@ -46,7 +46,7 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
 
 
 def _fewer(db: sqlite3.Connection, view: PeopleView, origin: Origin, target: Record) -> str | None:
-    """Name the readers of a target, unless all readers of the text are among them."""
+    """Describe a link target's audience in words. Return None if all the text's readers are in it."""
     audience, owner = target.audience or PUBLIC, owner_of(db, target.item_id) or target.author
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):

@@ -74,7 +74,7 @@ def is_feed_entry(db: sqlite3.Connection, held: Held) -> bool:
 
 def _is_of(held: Held, url: str) -> bool:
     item = held.record.body
-    # A page may have an address as well; its content is no note.
+    # A wiki page may have an address as well; its content is no note.
     return isinstance(item, Item) and item.url == url and (item.payload is None or item.payload.type == _NOTE)
 
 

@@ -527,7 +527,7 @@ def _source(made: Made) -> Source | None:
 
 
 def _bytes_needed(made: Made) -> int:
-    # The record, its index entries and its pages in the log of the database take about twice its bytes again.
+    # The record, its index entries and its pages in SQLite's log take about twice its bytes again.
     blocks = () if made.plan is None else made.plan.blocks
     copied = made.plan.reference if made.plan is not None and made.plan.is_copied else None
     size = 0 if copied is None else copied.size

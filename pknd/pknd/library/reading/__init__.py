@@ -1,1 +1,1 @@
-"""Items as readers see them: details, summaries, bookmarks and trees."""
+"""Read-only views of items: details, summaries, bookmark lists and folder trees."""

@@ -1,4 +1,4 @@
-"""Bookmarks of the user and the people around them, each address once."""
+"""List of the bookmarks of the user and their contacts, grouped by URL."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
 from pknd.storage.store.records.remarks import remarks_on
 
 _NOTE_BYTES = 4096
-"""Beginning of a note of which the shown lines are taken."""
+"""Bytes read of a bookmark's note to make its excerpt."""
 _BEYOND = 99
-"""Distance of a person who is known only from a circle."""
+"""Trust distance that sorts last, for a person who is known only from a circle."""
 
 
 class _Kept(NamedTuple):
@@ -38,14 +38,14 @@ class _Kept(NamedTuple):
 
 
 class BookmarkList:
-    """List of addresses. It remembers address and date of each record, since decoding all takes longest."""
+    """List of bookmarks grouped by URL. It caches each record's URL and date, since decoding is slow."""
 
     def __init__(self, files: BlockFiles) -> None:
         self._files = files
         self._known: dict[bytes, tuple[str | None, int]] = {}
 
     def listed(self, db: sqlite3.Connection, wanted: BookmarkFilter, view: PeopleView, now: int) -> Bookmarks:
-        """List addresses, newest or most kept first. Strangers do not count: anybody can make up a crowd."""
+        """List bookmarked URLs, newest or most popular first. Strangers' bookmarks do not count."""
         author = None if wanted.author is None else find_person(db, view, wanted.author)
         asked = Filter(clean_tags(wanted.tags), author, ItemKind.BOOKMARK, now=now)
         matching = {row for row, _, _ in _rows(db, asked)}
@@ -92,7 +92,7 @@ class BookmarkList:
                     ),
                 )
             )
-        # A bookmark without its page is called by its address.
+        # A bookmark without its web page is called by its address.
         title = next((one.title for one in items if one.title not in (one.url or "")), items[0].title)
         excerpt = next((one.excerpt for one in items if one.page_sketch is not None), "")
         return Bookmark(items[0].url or "", title, excerpt, tuple(keepers))
@@ -113,7 +113,7 @@ def _address_and_date(db: sqlite3.Connection, row: int) -> tuple[str | None, int
 
 
 def _added_tags(db: sqlite3.Connection, record: Record, view: PeopleView, now: int) -> list[str]:
-    """List the tags that the author gave later, with `pkn tag`."""
+    """List the tags that an item's author added later with `pkn tag`."""
     author = named(view, record.author)[0]
     said = tags_of(remarks_on(db, record.item_id, now=now).taggings, view)
     return [one.tag for one in said if one.author == author]

@@ -1,4 +1,4 @@
-"""Collections: the texts of a circle or a person as one tree of folders."""
+"""Collections: the items of a circle or a person, shown as a tree of folders."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from pknd.storage.store.records.trees import Entry, TreeReader
 
 @value_class
 class Level:
-    """A folder with the names of its subfolders, and its first items. `has_more`: further items follow."""
+    """One folder of a tree, with its subfolders' names and first items. `has_more`: it has more items."""
 
     path: str
     folders: list[str]
@@ -49,7 +49,7 @@ class Level:
 
 @value_class
 class Branch:
-    """The folders from the top of a collection down to one of them. It is a `circle`'s or an `author`'s."""
+    """Chain of folders from the top of a circle's or an author's tree down to one folder."""
 
     circle: str | None
     author: str | None
@@ -62,12 +62,12 @@ class Collections:
         self._publisher = publisher
 
     def circle_names(self) -> list[str]:
-        """Name the user's circles, without a read of the store."""
+        """List the names of the user's circles, without reading the store."""
         view = self._publisher.people
         return sorted((audience_label(view, one) for one in view.circles), key=name_order)
 
     async def tree(self, request: TreeRequest) -> Tree:
-        """List a folder and those below it."""
+        """List the items and subfolders of a folder, down to the requested depth."""
         top = checked_folder(request.folder)
         above = len(names_in(top))
 
@@ -100,11 +100,11 @@ class Collections:
         return await self._env.store.read(work)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
-        """Open the way to a folder, with `limit` items of each level. `skip` counts in the last one."""
+        """List each folder from the top down to the requested one, skipping `skip` items in the last."""
         return await self._env.store.read(lambda db: self._branch(db, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
-        """Open the way to an item, or to the note of an attachment; None if it is in no tree."""
+        """List each folder from the top down to an item's. An attachment uses its note's folder."""
         view = self._publisher.people
 
         def work(db: sqlite3.Connection) -> Branch | None:
@@ -121,7 +121,7 @@ class Collections:
         return await self._env.store.read(work)
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
-        """Move an item, or all items of a folder that the user may edit."""
+        """Move an item to another folder, or move all of a folder's items that the user may edit."""
         to, left = checked_folder(request.to), []
         folders = await self._env.store.read(lambda db: self._planned(db, request, to))
         async with aclosing(file_items(self._env.store, self._publisher, folders)) as steps:

@@ -1,4 +1,4 @@
-"""Item in full: its fields, the comments on it, its versions, its text."""
+"""Full description of an item: its fields, text, comments, links and versions."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _MOST_BACKLINKS = 50
 def detail_of(
     db: sqlite3.Connection, files: BlockFiles, held: Held, view: PeopleView, holders: Holders, *, now: int
 ) -> ItemDetail:
-    """Describe an item in full; nothing is fetched. `now` in ms since 1970."""
+    """Describe an item in full, without fetching anything. `now` is in ms since 1970."""
     record, item = held.record, held.record.body
     if not isinstance(item, model.Item):
         raise TypeError(f"a {record.kind} is not an item")
@@ -138,7 +138,7 @@ def detail_of(
 
 
 def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) -> tuple[Cutting, ...]:
-    """The cuttings of an item by people within the horizon, newest first; `held`: its versions."""
+    """List the excerpts that known people made of an item, newest first. `held` are its versions."""
     if not held:
         return ()
     item = held[0].record.item_id
@@ -153,7 +153,7 @@ def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) 
 
 
 def origin_of(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
-    """The item that a cutting was made of; None where it is no cutting, or its origin is not here."""
+    """Describe the item that an excerpt was taken from. None for other items, or if it is missing."""
     if item.derived_from is None:
         return None
     # The version that was cut may be missing; then another one names the item.

@@ -1,4 +1,4 @@
-"""Summaries of items for lists and results: the record, and the user's view of its author."""
+"""Summaries of items for lists and search results."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.storage.store.records.owners import owner_of
 
 @value_class
 class Holders:
-    """Connected devices by author; `own` is this one."""
+    """Ids of the devices that may serve a content: the connected ones by author, and this one (`own`)."""
 
     own: str
     online: dict[AuthorId, tuple[str, ...]]
@@ -40,8 +40,7 @@ def online_holders(network: Network, me: DeviceId) -> Holders:
 
 
 def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders) -> ItemSummary:
-    """Summarise the current record of an item; it is `verified`, because nothing unverified is ever
-    stored."""
+    """Summarise a version for a list. It is always `verified`, since the store accepts nothing else."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not an item")
@@ -82,5 +81,5 @@ def _first_writer(db: sqlite3.Connection, record: Record, view: PeopleView) -> C
 
 
 def fields_of(summary: ItemSummary) -> dict[str, Any]:
-    """List the fields of a summary by name, for shapes that contain one."""
+    """Return a summary's fields as a dict, to build a reply type that extends it."""
     return {name: getattr(summary, name) for name in ItemSummary.__slots__}

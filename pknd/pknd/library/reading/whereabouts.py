@@ -1,4 +1,4 @@
-"""The folder of an item, and the note of an attachment, as results and details name them."""
+"""Lookup of an item's folder, and of the note that an attachment belongs to."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def folder_of(db: sqlite3.Connection, item: Cid) -> str:
 
 
 def note_of(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Find a note that shows an attachment, one by the same author if possible."""
+    """Find a note that embeds an attachment, preferring one by the same author."""
     place = place_of(db, item)
     if place is None or not place.is_attached:
         return None

@@ -1,1 +1,1 @@
-"""Remarks on items: comments, ratings, tags and verdicts."""
+"""Remarks on items: comments, ratings, tags, shares, and verdicts such as "out of date"."""

@@ -1,4 +1,4 @@
-"""Writing about items: comments, ratings, tags, and passing an item on (SPEC, Records, Remarks)."""
+"""Writing of remarks on items: comments, ratings, tags and shares (SPEC, Records, Remarks)."""
 
 from __future__ import annotations
 
@@ -52,11 +52,11 @@ RATINGS = range(1, 6)
 PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
 _TITLE_CHARS = 60
 _REPEAT_MS = 60_000
-"""The same verdict within this time is a double click."""
+"""An identical verdict within this time is taken for a double click."""
 
 
 class Remarks:
-    """The user's remarks on items."""
+    """Service that writes the user's comments, ratings, tags and shares."""
 
     def __init__(
         self,
@@ -71,7 +71,7 @@ class Remarks:
         self._clock_warning = clock_warning
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
-        """Comment on an item, or answer a comment that `ref` or the request names."""
+        """Comment on an item, or reply to the comment that `ref` or the request names."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = _checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -109,7 +109,7 @@ class Remarks:
         return await self._write(held, "comment", Comment(about, text))
 
     async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
-        """Write a verdict, unless it repeats the newest one, which the user gave a moment ago."""
+        """Write a comment with a verdict such as "out of date", unless the user has just written it."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
@@ -161,7 +161,7 @@ class Remarks:
         )
 
     async def rate(self, ref: str, value: int | None) -> Remark:
-        """Rate an item, or (None) take the user's rating of it back."""
+        """Rate an item from 1 to 5. A value of None retracts the user's rating."""
         if value is not None and value not in RATINGS:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"a rating is 1, 2, 3, 4 or 5, and not {value}", "5 is the best"
@@ -200,7 +200,7 @@ class Remarks:
         return await self._write(held, "tagging", Tagging(held.record.id, tags), earlier=current)
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
-        """Pass a public item on to the user's readers."""
+        """Recommend another person's public item to an audience, with an optional note."""
         audience = find_audience(self._people.view, request.audience)
         if audience == PRIVATE:
             raise DomainError(
@@ -234,7 +234,7 @@ class Remarks:
         return await self._write(held, "share", body, earlier=current, audience=audience)
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
-        """Publish a bookmark of a feed's entry. Its text is the site's, and stays here."""
+        """Share a feed entry by publishing a bookmark of its URL. The entry's text is not copied."""
         store = self._env.store
         if reason := "it has no web address" if item.url is None else private_reason(item.url):
             raise DomainError(
@@ -332,10 +332,9 @@ class Remarks:
 
 
 def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Who gets a remark on an item: all who can read the item.
+    """Choose the audience of a remark, so that it reaches all who can read the item.
 
-    Members of a named circle reach each other. Of another sealed item by somebody else it is the author, who
-    passes the remark on.
+    On another person's item that is neither public nor in a circle, it goes to the author, who relays it.
     """
     first = get(db, held.record.item_id) or held
     if first.record.audience is None:
@@ -346,7 +345,7 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
 
 
 def _with_mark(text: str, mark: str) -> str:
-    """Begin a text with the words of its mark, which are all that released programs show of it."""
+    """Prefix a comment with its verdict in words, for earlier releases that show only the text."""
     if mark not in MARK_TEXTS:
         raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
     return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"
@@ -362,10 +361,10 @@ def _called(held: Held) -> str:
 
 
 def _checked_text(text: str, kind: str) -> str:
-    """A remark's text as it is written.
+    """Normalize and validate the text of a remark.
 
     Raises:
-        DomainError: it is empty, too long, or no text.
+        DomainError: it is empty, too long, or has invalid characters.
     """
     text = text.replace("\r\n", "\n").strip()
     if all(category(char)[0] in "CZ" for char in text):
@@ -392,7 +391,7 @@ def _checked_text(text: str, kind: str) -> str:
 
 
 def _check_secret(text: str, audience: str) -> None:
-    """Refuse a text that holds keys or passwords, unless it is private; blocking."""
+    """Raise DomainError if a text that is not private contains keys or passwords. Blocking."""
     data = text.encode("utf-8")
     found = None if audience == PRIVATE else secret_content("text.md", data, lambda: data)
     if found is not None:

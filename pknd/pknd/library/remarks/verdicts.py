@@ -1,4 +1,7 @@
-"""Verdicts on a version or an answer, and the texts that lack one (SPEC, Records, Verdicts)."""
+"""Verdicts: comments that mark a text as still true or out of date, or a question as solved.
+
+See SPEC, Records, Verdicts.
+"""
 
 from __future__ import annotations
 
@@ -27,13 +30,13 @@ from pknd.storage.store.records.remarks import REMARKS, current_remark, name_of
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmark' AS BLOB))"
-"""SQL for comments that may have a mark. The bytes are the field's name in CBOR."""
+"""SQL condition for comments that may carry a verdict. The bytes are the CBOR of the key `mark`."""
 
 
 def verdicts_on(
     db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
-    """List each person's verdict on a text, newest first. The text stands for the `shown` versions."""
+    """List each person's latest verdict on the `shown` versions of an item, newest first."""
     item, is_question = held.record.item_id, held.record.kind == "question"
     rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
     if not rows:
@@ -77,7 +80,7 @@ def verdicts_on(
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
-    """Date a verdict. Neither a new wording nor a clock that is ahead makes it younger."""
+    """Return when a verdict was first written or received, whichever is earlier. Edits do not count."""
     first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
     return min(first.record.time, first.received)
 
@@ -99,10 +102,10 @@ def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
 def base_of_mark(
     db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
-    """Return the versions that a new mark is on: those `named`, `held` alone, or that of an answer.
+    """Return the versions that a new verdict applies to: those `named`, `held`, or the chosen answer.
 
     Raises:
-        DomainError: the mark does not fit this item, or is not the user's to set.
+        DomainError: the verdict does not fit this item, or the user may not give it.
     """
     is_question, answer = held.record.kind == "question", None if about == held.record.id else get(db, about)
     if mark == SOLVED:
@@ -121,7 +124,7 @@ def base_of_mark(
 def unconfirmed(
     db: sqlite3.Connection, wanted: Filter, *, view: PeopleView, limit: int, before: tuple[int, int] | None
 ) -> list[Held]:
-    """List as `listed` does the texts that are out of date, or neither changed nor confirmed for a year."""
+    """List the texts that are marked out of date, or were neither edited nor confirmed for a year."""
     clause, values = filter_clauses(wanted)
     since = wanted.now - YEAR_MS
     if before is not None:

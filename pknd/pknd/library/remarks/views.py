@@ -1,4 +1,4 @@
-"""How remarks on an item look in the control API."""
+"""Conversion of an item's remarks into the reply types of the control API."""
 
 from __future__ import annotations
 
@@ -31,8 +31,7 @@ from pknd.storage.store.records.remarks import Remarks, name_of, times_of
 def comments_of(
     db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
 ) -> tuple[Comment, ...]:
-    """Comments in the order in which they were first written. `versions` are the item's: a comment on
-    anything else is a reply."""
+    """Convert comments for the control API, oldest first. One not about `versions` is a reply."""
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     names: dict[Cid, Cid] = {}
     for held in comments:
@@ -71,7 +70,7 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add the mentions in a text and the verdicts on it. The text stands for the `shown` versions."""
+    """Add to an item's detail the mentions in, and the verdicts on, its `shown` versions."""
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }
@@ -83,7 +82,7 @@ def with_marks(
 
 
 def ratings_of(said: Remarks, view: PeopleView) -> Ratings:
-    """The ratings by the user and people near as one mean and the newest ones."""
+    """Summarise an item's ratings: their mean, their count, and who gave the newest ones."""
     count, total = said.rated
     by = (RatingBy(*named(view, author), author == view.me, value) for author, value in said.ratings)
     return Ratings(total / count if count else None, count, tuple(by))

@@ -1,1 +1,1 @@
-"""Versions of an item: the current ones, their joined text, and who may write the next."""
+"""Versions of an item: the current ones, their merged text, and who may write the next."""

@@ -1,4 +1,4 @@
-"""The author's view of an item: with the hidden comments that its readers do not get."""
+"""The author's view of an item, which includes the hidden comments that readers do not get."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def with_hidden(
     *,
     in_text: bool,
 ) -> ItemDetail:
-    """List the comments of a text. They stand in it only with `in_text`, also those of earlier programs."""
+    """Add the user's hidden comments to an item's detail: as a list, and with `in_text` in the text."""
     if detail.text is None:
         return detail
     whole = (
@@ -47,7 +47,7 @@ def with_hidden(
 async def own_payload(
     store: Store, contents: ContentReader, ref: str, *, timeout_s: float, first: int, last: int | None
 ) -> PayloadContent:
-    """Read a content, or those bytes of it, as the user wrote it, for a file of theirs."""
+    """Read a byte range of an item's content, with the user's hidden comments put back."""
     insertions = await store.read(lambda db: insertions_of(db, find_item(db, ref).record))
     if not insertions:
         return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)
@@ -59,7 +59,7 @@ async def own_payload(
 def content_of(
     whole: bytes, media_type: str, name: str | None, first: int, last: int | None
 ) -> PayloadContent:
-    """Make a content of bytes, of which those from `first` on and before `last` are read."""
+    """Wrap the range `first:last` of some bytes as a content stream."""
     first, part = min(first, len(whole)), whole[first:last]
 
     async def chunks() -> AsyncGenerator[bytes, None]:

@@ -1,4 +1,4 @@
-"""The ways in which a person can change an item."""
+"""Edit rights: whether a person edits an item directly, through its author, or by suggestion."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Tell how the user can change an item."""
+    """Tell how the user can edit an item: directly, through its author, by suggestion, or not at all."""
     audience = held.record.audience or ""
     if name_in(audience) is not None and audience not in view.circles:
         return NOT_AT_ALL
@@ -28,7 +28,7 @@ def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
 
 
 def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
-    """Name the device that takes friends' edits into a page; None if the page is closed."""
+    """Return the owner's device that accepts friends' edits of a page. None if friends cannot edit."""
     record = held.record
     if record.audience != TRUSTED or kind_after(db, held) is not ItemKind.PAGE:
         return None
@@ -38,6 +38,6 @@ def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
 
 
 def becomes_page(db: sqlite3.Connection, item: Cid | None) -> bool:
-    """Tell whether a version of the kind page would make a page of something that is none."""
+    """Tell whether an item is new or not yet a wiki page."""
     held = None if item is None else current_version(db, item)
     return held is None or kind_after(db, held) is not ItemKind.PAGE

@@ -1,4 +1,4 @@
-"""The versions of an item, as they are listed and named."""
+"""Version history of an item, and the names of its authors, for the control API."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pknd.storage.store.records.relayed import name_passed_on
 
 
 def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
-    """The versions held of an item, newest first."""
+    """List the stored versions of an item, newest first."""
     item = held.record.item_id
     found = versions(db, item)
     numbers = version_numbers(found, item)
@@ -34,7 +34,7 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
 
 
 def version_of(held: Held, number: int, view: PeopleView) -> Version:
-    """The shape of a version."""
+    """Describe one version for the control API."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is no item")
@@ -65,16 +65,13 @@ def _why_hidden(record: Record, view: PeopleView) -> str:
 
 
 def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
-    """The did:key of a person, what to call them, and whether they only claim that name."""
+    """Return a person's did:key and display name, and whether that name is only their own claim."""
     name, claimed = view.name(author)
     return did_key(author), name, claimed
 
 
 def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
-    """As `named`; of somebody who is not known here, the name that came with the remarks that others pass on.
-
-    Only sealed remarks are passed on.
-    """
+    """Identify a remark's author as `named` does. For a stranger, use the name relayed with it."""
     author = remark.author
     if remark.audience is not None and author not in view.names and view.petname(author) is None:
         name = name_passed_on(db, author)

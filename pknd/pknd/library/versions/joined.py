@@ -1,4 +1,4 @@
-"""Versions that were written at the same time, read as one text. Nothing is written for it."""
+"""In-memory merge of an item's concurrent versions, so that they read as one text."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from pknd.storage.store.records.versions import head_times
 
 _KEPT_MERGES, _KEPT_CHARS = 256, 2 * SHOWN_TEXT_BYTES
 _merges: dict[tuple[object, ...], str | None] = {}
-"""Recent results. A merge can take seconds, and every view, list and line of news needs it."""
+"""Cache of recent merges. One can take seconds, and every view, list and line of news needs it."""
 
 
 @value_class
 class Joined:
-    """The text and the fields that one or more versions stand for together. `versions` are newest first."""
+    """Merged text, title and tags of one or more versions. `versions` are newest first."""
 
     versions: tuple[Held, ...]
     text: str
@@ -48,7 +48,7 @@ class Joined:
 
 
 def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
-    """List the current versions for the readers of `held`, if it is one of several."""
+    """List `held` and the versions concurrent with it. Return [] if there are none, or it is not current."""
     record = held.record
     if not held.head or len(head_times(db, record.item_id)) < 2:
         return []
@@ -58,7 +58,7 @@ def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
 
 
 def joined_heads(db: sqlite3.Connection, files: BlockFiles, held: Held) -> Joined | None:
-    """Join a current version with those beside it; None if there are none, or as `join`."""
+    """Merge a current version with the concurrent ones. None if there are none, or `join` fails."""
     return join(db, files, heads_beside(db, held))
 
 
@@ -68,9 +68,9 @@ def join(
     wanted: Sequence[Held],
     on_missing: Callable[[Held], object] = lambda _: None,
 ) -> Joined | None:
-    """Read versions of an item as one text; None if they conflict, or if a text is missing.
+    """Merge versions of an item in memory. Return None if they conflict, or a text is missing.
 
-    `on_missing` gets each version whose text would have to be fetched.
+    `on_missing` is called with each version whose text would have to be fetched.
     """
     types = {_text_type(one) for one in wanted}
     if len(types) != 1 or (media_type := types.pop()) is None or len(wanted) > REPLACES:
@@ -120,7 +120,7 @@ def _keep(key: tuple[object, ...], text: str | None) -> None:
 
 
 def common_base(db: sqlite3.Connection, ancestry: Ancestry[Cid], later: Sequence[Held]) -> Item | None:
-    """Find the nearest version that all were written from; None where there are several, or it is missing."""
+    """Find the nearest common ancestor of some versions. None if it is ambiguous or missing."""
     shared = set.intersection(*(ancestry.upto([one.record.id]) for one in later))
     nearest = ancestry.newest(shared)
     held = get(db, nearest[0]) if len(nearest) == 1 else None

@@ -1,4 +1,4 @@
-"""The joined text of several current versions, as a reader gets it."""
+"""Merged text of concurrent versions for readers, with missing texts fetched from peers."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pknd.storage.store.store import Store
 
 
 async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s: float) -> Joined | None:
-    """Join the current versions of an item, if it has several. `ITEM@3` means that version alone."""
+    """Merge an item's current versions. None if it has only one, or `ref` names one, as in `ITEM@3`."""
     if split_version(ref)[1] is not None:
         return None
     heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
@@ -36,7 +36,7 @@ async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s
 
 
 async def fetch_current(store: Store, contents: ContentReader, item: Cid, timeout_s: float) -> Joined | None:
-    """Read an item's text as its readers see it; None if it has none, or that cannot be had."""
+    """Read an item's text as its readers see it, fetching it if needed. None if it is unavailable."""
     head = await store.read(lambda db: current_version(db, item))
     if head is None:
         return None
@@ -48,7 +48,7 @@ async def fetch_current(store: Store, contents: ContentReader, item: Cid, timeou
 async def fetch_joined(
     store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
 ) -> Joined | None:
-    """Join versions. Their texts and those of their ancestors are fetched for at most `timeout_s`."""
+    """Merge versions in memory, fetching missing texts for at most `timeout_s`."""
     clock = asyncio.get_running_loop().time
     deadline, tried, missing = clock() + timeout_s, set[Cid](), list[Held]()
     while (joined := await store.read(lambda db: join(db, store.files, wanted, missing.append))) is None:
@@ -63,13 +63,13 @@ async def fetch_joined(
 
 
 def once_each(db: sqlite3.Connection, files: BlockFiles, listed: Sequence[Held]) -> list[Held]:
-    """List versions that read as one text once."""
+    """Filter a list so that concurrent versions that merge cleanly appear only once."""
     first = {held.record.item_id: held for held in reversed(listed)}
     return [one for one in listed if first[one.record.item_id] is one or not joined_heads(db, files, one)]
 
 
 def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | None) -> ItemDetail:
-    """Describe the joined text instead of that of one version."""
+    """Replace the text, title, tags and links in an item's detail by those of the merged versions."""
     if joined is None:
         return replace(detail, shown=(detail.id,))
     linked, targets = joined_links(db, joined)
@@ -87,7 +87,7 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
 
 
 def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """As `links_in`, from the tables of all joined versions."""
+    """Resolve the links of a merged text as `links_in` does, using every version's link table."""
     links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
     linked = dict.fromkeys(one for found, _ in links for one in found)
     return tuple(linked), {href: item for _, targets in links for href, item in targets.items()}
@@ -96,7 +96,7 @@ def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, 
 async def joined_payload(
     env: Environment, joined: Joined, first: int, last: int | None, *, hidden: bool, saves: bool
 ) -> PayloadContent:
-    """Give the joined text as a content. With `hidden` or `saves` it may become a file."""
+    """Return a byte range of a merged text as a content stream. `hidden` restores hidden comments."""
     store, me, data = env.store, env.keys.author, joined.text.encode()
     records = [one.record for one in joined.versions]
     record = next((one for one in records if one.author != me), records[0])

@@ -1,4 +1,4 @@
-"""An edit moved onto the text that is current when it is saved."""
+"""Rebasing of an edit onto the text that is current when it is saved."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from pknd.storage.store.contents.files import BlockFiles
 def rebased(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: EditRequest, me: AuthorId
 ) -> EditRequest:
-    """Add to an edit what others changed meanwhile. An edit that conflicts stays as it is, beside theirs.
+    """Merge into an edit what others changed meanwhile. A conflicting edit becomes a concurrent version.
 
     Raises:
-        DomainError: there is no such item, or the edited version has gone.
+        DomainError: there is no such item, or the edited version no longer exists.
     """
     item = find_item(db, ref).record.item_id
     head = current_version(db, item)
@@ -50,7 +50,7 @@ def rebased(
 def _whole(
     db: sqlite3.Connection, files: BlockFiles, request: EditRequest, base: Joined, me: AuthorId
 ) -> EditRequest:
-    """Make an edit one of `base`. It states what it keeps, where the newest version alone lacks that."""
+    """Base an edit on the merged versions `base`, filling in the fields that it leaves unchanged."""
     request = replace(request, shown=tuple(map(cid_text, base.ids)))
     newest = join(db, files, base.versions[:1]) if len(base.versions) > 1 else None
     if newest is None:

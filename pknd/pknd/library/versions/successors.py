@@ -27,7 +27,7 @@ from pknd.storage.store.records.owners import owner_of
 
 @value_class
 class Continued:
-    """The version that a change was made from, and all that the next one replaces."""
+    """Starting point of an edit: the edited version, and the versions that the new one replaces."""
 
     held: Held
     item: Item
@@ -36,10 +36,10 @@ class Continued:
 
 
 def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: AuthorId) -> Continued:
-    """Find what an edit goes on from. Another current version stays beside the new one.
+    """Find the version that an edit starts from, and the versions that it replaces.
 
     Raises:
-        DomainError: there is no such version, it is current already, or the user may not continue it.
+        DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
     """
     held = find_item(db, ref)
     if not request.restore and (new := new_item_of(db, held.record.item_id)) is not None:
@@ -70,10 +70,10 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
 
 
 def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[Held]:
-    """Find the versions that an edit was made from, newest first.
+    """Find the versions of an item that have these ids, newest first.
 
     Raises:
-        DomainError: one of them is not held.
+        DomainError: one of them is not stored.
     """
     found = [one for one in versions(db, item) if cid_text(one.record.id) in ids]
     if len(found) < len(set(ids)):
@@ -84,7 +84,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
-    """Choose the kind of a version made from `held`. The owner's last version says whether it is a page."""
+    """Choose the kind for an edit of `held`. Only the owner's latest version decides if it is a page."""
     item = held.record.item_id
     owner, found = owner_of(db, item), versions(db, item)
     numbers = version_numbers(found, item)
@@ -94,16 +94,16 @@ def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
 
 
 def _says_the_same(found: Sequence[Held], item: Item) -> bool:
-    """Whether an item has one current version, which says what `item` does."""
+    """Tell whether the only current version equals `item`."""
     current = [one.record.body for one in found if one.head]
     return current == [item]
 
 
 def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item:
-    """Return the item of a version that the user may continue: an own item, a public page or a circle's.
+    """Return a version's body if the user may edit it: an own item, or a public or a circle's page.
 
     Raises:
-        DomainError: the user may not, or it is no item.
+        DomainError: the user may not, or the record is not an item.
     """
     record = held.record
     if not isinstance(record.body, Item):
@@ -114,7 +114,7 @@ def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item
 
 
 def refusal(kind: str, item: str) -> DomainError:
-    """Word the error for an edit that is the author's to make."""
+    """Build the error for editing an item that only its author may edit."""
     problem = f"this {kind} is not yours, and only its author can edit it"
     return DomainError(ErrorCode.NOT_YOURS, problem, NextStep(Step.SUGGEST_CHANGE, {"item": item}))
 
@@ -126,21 +126,21 @@ def may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Whether the user owns an item; where that is not known, wrote the version at hand."""
+    """Tell whether the user owns an item. If its owner is unknown, use this version's author."""
     return (owner_of(db, held.record.item_id) or held.record.author) == me
 
 
 def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
-    """Return what an author's next version replaces that follows none of another's, as that of a file."""
+    """List the versions that an author's next one replaces when it is based only on their own."""
     found = versions(db, item)
     return replaced_by(found, [one.record.id for one in found if one.record.author == author])
 
 
 def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """Return `bases` and the versions that they were written from, as many as a record may name.
+    """List the ids for a new version's `replaces`: `bases` and their ancestors, up to the limit.
 
-    After the bases comes the newest of each author: a reader who does not see the versions between would
-    take it for current.
+    Each author's newest version comes right after the bases. A reader who lacks the versions between would
+    otherwise take it for current.
     """
     ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
     first = ancestry.newest(bases)
@@ -154,7 +154,7 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
 
 
 def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
-    """Tell that an item has several current versions that do not read as one."""
+    """Warn if an item now has concurrent versions that cannot be merged automatically."""
     heads = [one for one in versions(db, written.item_id) if one.head]
     if len(heads) < 2 or join(db, files, heads) is not None:
         return ()
@@ -166,7 +166,7 @@ def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Tell that earlier programs hide other people's edits of a page that began as something else."""
+    """Warn that earlier releases hide others' edits of a page that began as another kind of item."""
     first = get(db, written.item_id)
     if (
         written.audience != PRIVATE

@@ -1,4 +1,4 @@
-"""Suggestions and the right to edit, as the control API shows them."""
+"""Conversion of suggestions and edit rights into the reply types of the control API."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pknd.storage.store.records.lookup import Held
 
 
 def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequence[Comment]) -> list[Comment]:
-    """Add to comments the changes that they suggest."""
+    """Add to each comment the change that it suggests, if any."""
     found = {cid_text(one.record.id): one for one in suggestions_among(db, held)}
 
     def described(comment: Comment) -> Comment:
@@ -42,7 +42,7 @@ def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequen
 
 
 def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
-    """Say how the user can change an item, and credit the people whose suggestions it has."""
+    """Add to an item's detail how the user can edit it, and the authors of accepted suggestions."""
     credited = {one.author: one for one in detail.contributors}
     for one in detail.comments:
         if one.suggestion is not None and one.suggestion.state == ACCEPTED:

@@ -20,12 +20,12 @@ from pknd.storage.store.records.remarks import own_remarks
 
 OPEN = "open"
 _DIFF_CHARS = 512 * 1024
-"""Of one person's newest suggestions on an item. A patch can unpack to 500 times its size."""
+"""Limit on the diffs read of one person's suggestions. A patch can unpack to 500 times its size."""
 
 
 @value_class
 class Suggested:
-    """A comment that suggests a change of the versions `base`."""
+    """Comment that suggests a patch to the versions `base`. `decision` is the owner's reply."""
 
     record: Record
     base: tuple[Cid, ...]
@@ -60,7 +60,7 @@ def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, S
 
 
 def with_edits(base: Joined, edits: Sequence[Suggested]) -> Joined | None:
-    """Apply edits one after the other; None if one does not fit. Blocking."""
+    """Apply friends' edits to a text in order. Return None if one does not apply. Blocking."""
     for patch in (one.patch for one in edits):
         if (text := patched(base.text, patch.diff)) is None:
             return None
@@ -70,7 +70,7 @@ def with_edits(base: Joined, edits: Sequence[Suggested]) -> Joined | None:
 
 
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Find the owner's reply to each suggestion. An acceptance counts before a refusal."""
+    """Map each suggestion on an item to the owner's decision. An acceptance overrides a refusal."""
     owner = owner_of(db, item)
     replies = [] if owner is None else own_remarks(db, item, "comment", owner)
     return {
@@ -82,7 +82,7 @@ def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
 
 
 def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Find the suggestion that each version came from."""
+    """Map each version that came from an accepted suggestion to that suggestion."""
     return {
         version: held.record
         for cid, reply in decisions_on(db, item).items()
@@ -96,7 +96,7 @@ def mark_of(reply: Record | None) -> str | None:
 
 
 def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether edits of an item outlast a change of its file, because other people write on it."""
+    """Tell whether an item's edits survive a change of its source file, because others write on it."""
     if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
         return True
     return ACCEPTED in map(mark_of, decisions_on(db, item).values())

@@ -24,7 +24,10 @@ T = TypeVar("T")
 
 
 class VersionTexts:
-    """Texts by version, for one request that may take `timeout_s`. `known` has None for a missing one."""
+    """Cache of version texts for one request, which fetches for at most `timeout_s` in all.
+
+    `known` has None for a text that is unavailable.
+    """
 
     def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:
         self._env = env
@@ -33,10 +36,10 @@ class VersionTexts:
         self.known: dict[Cid, str | None] = {}
 
     async def need(self, held: Held) -> str:
-        """Return the text of a version.
+        """Return the text of a version, fetching it if needed.
 
         Raises:
-            DomainError: it is no text, too long, or cannot be had.
+            DomainError: it is not a text, is too long, or is unavailable.
         """
         item = held.record.body
         if not isinstance(item, Item) or (item.payload is not None and not is_text(item.payload)):
@@ -61,7 +64,7 @@ class VersionTexts:
         return text
 
     async def look_for(self, cid: Cid) -> None:
-        """Have a text in `known` if it can be had."""
+        """Try to load a version's text into `known`. Store None if it is unavailable."""
         held = await self._env.store.read(lambda db: get(db, cid))
         self.known[cid] = None
         if held is not None:
@@ -79,7 +82,7 @@ class VersionTexts:
 
 
 class MissingText(LookupError):
-    """A text that nobody has looked for yet."""
+    """Signal that a merge needs a version's text that has not been loaded yet."""
 
     def __init__(self, cid: Cid) -> None:
         super().__init__(cid)
@@ -87,7 +90,7 @@ class MissingText(LookupError):
 
 
 def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
-    """Look texts up; raises MissingText for one that was not looked for."""
+    """Make a lookup function over `known` that raises MissingText for a text not loaded yet."""
 
     def text_of(cid: Cid) -> str | None:
         if cid not in known:
@@ -98,10 +101,10 @@ def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
 
 
 async def compared(work: Callable[[], T]) -> T:
-    """Compare texts in a thread.
+    """Run a diff or a merge in a thread.
 
     Raises:
-        DomainError: it would take too long.
+        DomainError: the texts are too long and too different.
     """
     try:
         return await asyncio.to_thread(work)
