@@ -1,4 +1,4 @@
-"""What a capture module hands on: an item's content, before it is analysed and signed."""
+"""Result of parsing a file or text: an item's content before it is analysed and signed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ REFERENCE_ABOVE_BYTES = 1024 * 1024
 
 
 class CaptureError(DomainError):
-    """A source that cannot be captured."""
+    """Error for a file or text that cannot be read as an item."""
 
 
 class ItemKind(StrEnum):
@@ -31,16 +31,15 @@ class ItemKind(StrEnum):
 
 @value_class
 class Captured:
-    """One item's content.
+    """Parsed content and metadata of one file or text, ready to be published.
 
-    `title` is what it is called; `stated_title` is what its front matter calls it, `heading` the text's (of a
-    page its title), None where there is none. `text` is what is analysed (None: nothing to read in it),
-    `excerpt` what is shown of it where that is not its own first lines; `data` the payload's bytes, None
-    where `path` names a file that is referenced in place or where there is no payload. `links` are hrefs as
-    written, `aliases` other names under which notes link to it. `is_copied`: the file at `path` will not
-    stay, so its bytes are copied. `audience_reason` says in words why the text itself narrows its `audience`,
-    `warnings` are for the user. `circle` is the audience that the text names, where that may be a circle or a
-    person; until that is known the text is private.
+    `title` is the chosen title. `stated_title` is the front matter's, and `heading` the first heading.
+    `text` is what gets indexed, if anything. `excerpt` replaces it as the source of the excerpt.
+    `data` has the content's bytes, unless they are in the file `path` or there is no content.
+    `is_copied` means that the file is temporary, so its bytes must be copied into the store.
+    `links` are hrefs as written. `aliases` are other names by which notes link to it.
+    `audience` is a limit that the text itself sets, and `audience_reason` explains it to the user.
+    `circle` is the name of a circle or person that the text gives. It stays private until that is resolved.
     """
 
     kind: ItemKind
@@ -68,11 +67,10 @@ class Captured:
     missing_text: str | None = None
     """Tells the user why a document gave no text, or only a part."""
     hidden_links: tuple[str, ...] = ()
-    """Hrefs that stand only in hidden comments. `text` and `data` still have these comments."""
+    """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
 
 
 def first_line(text: str, *, strip: str = "") -> str:
-    """The first line that says something, without `strip` at its ends; empty where there is none. What opens
-    or closes front matter, or is a rule, is no title."""
+    """Return the first line that is not blank or a `---` fence, with `strip` removed from its ends."""
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
     return next((line for line in lines if line and line not in FENCES), "")

@@ -1,4 +1,4 @@
-"""Bookmarks in tables (CSV), alone or in a zip: Pocket, Instapaper, Raindrop and Readwise Reader."""
+"""Import of bookmarks from CSV files, plain or zipped: Pocket, Instapaper, Raindrop and Readwise."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ _COLUMNS = {
     "Raindrop": {"title", "url", "excerpt", "cover", "created"},
     "Readwise": {"title", "url", "document tags", "saved date"},
 }
-"""Columns that tell a program's table from one that a person made."""
+"""Column names that identify each program's CSV export."""
 _UNREAD = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 
 
 def table_layout(text: str) -> tuple[str, str] | None:
-    """Find the program of a table, and the separator, which a spreadsheet may have changed."""
+    """Identify a CSV export by its header line. Return its program and separator, or None."""
     head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
     for separator in ",;\t":
         names = {name.strip(' "') for name in head.split(separator)}
@@ -39,7 +39,7 @@ def table_layout(text: str) -> tuple[str, str] | None:
 
 
 def unfold_table(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the bookmarks of an export; yields how many there are so far."""
+    """Write the bookmarks of a CSV export as note files. Yield the count so far."""
     try:
         yield from write_bookmarks(_bookmarks(path, out), out)
     except csv.Error as error:

@@ -1,4 +1,4 @@
-"""Bookmarks of any program, as notes with a web address: each address once."""
+"""Conversion of imported bookmarks into Markdown notes, one for each URL."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ TO_READ = "to-read"
 
 @dataclass(slots=True)
 class Bookmark:
-    """Bookmark as its program has it. `created` is in seconds, milliseconds or microseconds."""
+    """Bookmark as read from an export. `created` is in seconds, milliseconds or microseconds."""
 
     url: str
     title: str = ""
@@ -29,7 +29,7 @@ class Bookmark:
 
 
 def write_bookmarks(bookmarks: Iterable[Bookmark], out: Unfolding) -> Generator[int, None, None]:
-    """Write bookmarks; yields how many there are so far. An address in two folders gets the tags of both."""
+    """Write bookmarks as note files, merging those with the same URL. Yield the count so far."""
     found: dict[str, Note] = {}
     others = 0
     for one in bookmarks:

@@ -1,7 +1,6 @@
-"""Evernote's exports (ENEX): one XML file a notebook, with the attachments in it.
+"""Import of Evernote's exports (ENEX): one XML file for each notebook, including attachments.
 
-The file is read as a stream, so its size does not matter. Evernote gives notes no ids. A note is known by the
-second in which it was made.
+The file is read as a stream. Evernote gives notes no ids, so a note's creation time identifies it.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ _ATTACHMENTS = "attachments"
 _TO_NOTE = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
 _NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MOST_DAMAGES = 1000
-"""Evernote itself writes some notes that are not well-formed. They must not cost the notes after them."""
+"""Limit on the XML errors skipped. Evernote itself writes some notes that are not well-formed."""
 _FIELDS = frozenset(
     {
         *("title", "created", "tag", "source-url", "mime", "file-name"),
@@ -56,7 +55,7 @@ class _Task:
 
 @dataclass(slots=True)
 class _Attachment:
-    """Attachment that is being read. `rest` are signs of base64 that make up no whole byte yet."""
+    """Attachment that is being decoded. `rest` holds base64 characters left over from the last chunk."""
 
     file: IO[bytes]
     path: Path
@@ -68,7 +67,7 @@ class _Attachment:
 
 
 def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the notes of a notebook; yields how many there are so far."""
+    """Write the notes of an Evernote notebook as Markdown files. Yield the count so far."""
     reader = _Reader(notebook_of(path), out)
     start, line, around = 0, 1, b""
     with path.open("rb") as file, closing(reader):
@@ -94,7 +93,7 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
-    """Make a parser that stands within the open tags `around`."""
+    """Make an XML parser that has already read the opening tags `around`, to resume after an error."""
     parser = expat.ParserCreate()
     parser.Parse(around, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
@@ -113,7 +112,7 @@ def _parse(file: IO[bytes], parser: expat.XMLParserType, out: Unfolding) -> Gene
 
 
 def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
-    """Move to the next tag at which reading can go on. Return it, and the number of lines skipped."""
+    """Seek to the next tag where parsing can resume. Return it, and the number of lines skipped."""
     data, lines = b"", 0
     while more := file.read(_READ_BYTES):
         data = data[-len(b"<resource>") :] + more
@@ -125,7 +124,7 @@ def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
 
 
 def notebook_of(path: Path) -> str:
-    """The name of a notebook, which is that of its file; browsers number files that are saved again."""
+    """Return a notebook's name: its file name, without the " (1)" that browsers add to downloads."""
     return re.sub(r"\s*\(\d{1,3}\)$", "", path.stem) or path.stem
 
 
@@ -143,9 +142,9 @@ class _Reader:
         self._media: dict[str, tuple[str, str]] = {}
         self._attachment: _Attachment | None = None
         self._attached: dict[str, str] = {}
-        """All attachments by their digest, each once."""
+        """Paths of the attachments written so far, by MD5 digest."""
         self._made = defaultdict[str, list[tuple[str, str]]](list)
-        """Paths and titles of notes by the second in which they were made."""
+        """Paths and titles of notes, by creation time."""
 
     def entity(self, name: str, *_: object) -> None:
         raise CaptureError(
@@ -153,7 +152,7 @@ class _Reader:
         )
 
     def resume(self, line: int, *, within_note: bool) -> bytes:
-        """Keep what was read of a damaged note, and return the tags that are open from now on."""
+        """Report a damaged note and keep what was read of it. Return the tags to resume parsing in."""
         self.close()
         if "note" not in self._open:
             self.start("note", {})
@@ -278,7 +277,7 @@ class _Reader:
         self._made[str(note.created)].append((path, note.title))
 
     def _replaced(self, element: Element, path: str, shown: set[str]) -> str | None:
-        """Write what HTML has no element for."""
+        """Convert one of Evernote's own elements, such as a checkbox, to Markdown. None for plain HTML."""
         name = str(element.tag).rpartition("}")[2]
         if name == "en-media":
             digest = (element.get("hash") or "").lower()
@@ -306,7 +305,7 @@ class _Reader:
         return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
 
     def settle_keys(self) -> None:
-        """Give each note its key. Of several that were made in one second the title tells them apart."""
+        """Give each note a stable key: its creation time, plus its title if several notes share that."""
         for created, notes in self._made.items():
             seen: dict[str, int] = {}
             for path, title in notes:
@@ -315,7 +314,7 @@ class _Reader:
                 self._out.keys[path] = key_of(created) if alone else key_of(created, title, str(number))
 
     def close(self) -> None:
-        """Drop an attachment that is not complete."""
+        """Close and delete the temporary file of an unfinished attachment."""
         if self._attachment is not None:
             self._attachment.file.close()
             self._attachment.path.unlink(missing_ok=True)

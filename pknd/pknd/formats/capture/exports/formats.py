@@ -1,6 +1,6 @@
-"""Exports of other programs, recognised by what is in a file.
+"""Detection of other programs' exports by their content.
 
-To add a program, write a function that writes its entries out (`Unfolding`), and name it here.
+To add a program, write a function that unpacks its export into an `Unfolding`, and list it here.
 """
 
 from __future__ import annotations
@@ -50,9 +50,10 @@ _XML = (
 
 @value_class
 class Format:
-    """Kind of export. `place` names its program in the keys of entries, and `entry` is an entry in words.
+    """One program's export format, with the function `unfold` that unpacks it into files.
 
-    Without `has_ids`, different notes of two exports may have one key.
+    `place` is the program's name in source paths. `entry` is the word for one entry, such as "note". Without
+    `has_ids`, different notes of two exports may have the same key.
     """
 
     name: str
@@ -105,7 +106,7 @@ _OF_SERVICES = (
 
 
 def recognise(path: Path) -> Format | None:
-    """Tell which program a file was exported from; None for an ordinary file. Blocking."""
+    """Detect the export format of a file. Return None for an ordinary file. Blocking."""
     head = read_head(path)
     if head.startswith(ZIP_MARK):
         return _in_zip(path)
@@ -117,7 +118,7 @@ def recognise(path: Path) -> Format | None:
 
 
 def read_head(path: Path) -> bytes:
-    """Read the beginning of a regular file. The import reports files that cannot be read."""
+    """Read the first bytes of a regular file. Return none if it is unreadable; the import reports that."""
     try:
         with open_regular(path) as file:
             return file.read(HEAD_BYTES)
@@ -130,14 +131,14 @@ def head_text(head: bytes) -> str:
 
 
 def format_of_text(text: str) -> Format | None:
-    """Tell the program by the beginning of a text."""
+    """Detect the export format of a text file by its beginning."""
     if _NETSCAPE.match(text):
         return next((known for mark, known in _OF_SERVICES if mark.search(text)), _BROWSER)
     return _table(text) or next((known for mark, known in _TEXTS if mark.match(text)), None)
 
 
 def is_feed_list(path: Path) -> bool:
-    """Tell whether a file is a list of feeds (OPML); an outline without feeds is none. Blocking."""
+    """Tell whether a file is an OPML list of feeds. Blocking."""
     try:
         with open_regular(path) as file:
             head = file.read(HEAD_BYTES)

@@ -1,6 +1,6 @@
-"""Joplin's exports (JEX): a tar archive with a text for each note, notebook, tag and attachment.
+"""Import of Joplin's exports (JEX): a tar archive with a file for each note, notebook and tag.
 
-The archive is read twice: first for what there is and what it is called, then for the texts.
+The archive is read twice: first for names and structure, then for the texts.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _HTML = "2"
 
 @dataclass(slots=True)
 class _Contents:
-    """Names of what an archive has, by id. `paths` has where notes and attachments are written to."""
+    """Index of a Joplin archive by id. `paths` has the output path of each note and attachment."""
 
     notebooks: dict[str, tuple[str, str]] = field(default_factory=dict)
     tags: dict[str, str] = field(default_factory=dict)
@@ -38,7 +38,7 @@ class _Contents:
     paths: dict[str, str] = field(default_factory=dict)
 
     def notebook(self, number: str) -> list[str]:
-        """Name the notebook and those around it, the outermost first."""
+        """List the names of a notebook's parents and its own, the outermost first."""
         names: list[str] = []
         while number in self.notebooks and len(names) < _MOST_LEVELS:
             name, number = self.notebooks[number]
@@ -47,7 +47,7 @@ class _Contents:
 
 
 def unfold_joplin(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out notes and attachments; yields how many notes there are so far."""
+    """Write the notes and attachments of a Joplin export as files. Yield the count of notes so far."""
     contents = _Contents()
     try:
         for member, archive in _members(path, out):
@@ -91,7 +91,7 @@ def _read(archive: tarfile.TarFile, member: tarfile.TarInfo) -> str:
 
 
 def _parted(text: str) -> tuple[str, str, dict[str, str]]:
-    """Part an entry into its title, its body and the fields below them."""
+    """Split a Joplin entry into its title, its body and the metadata lines at its end."""
     said, _, below = text.rstrip().rpartition("\n\n")
     fields = dict(_field(line) for line in below.split("\n") if ":" in line)
     title, _, body = said.partition("\n\n")

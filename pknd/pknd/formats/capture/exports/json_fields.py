@@ -13,7 +13,7 @@ Fields = dict[str, Any]
 
 
 def read_fields(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: Unfolding) -> Fields | None:
-    """Read the object in an entry, or report that the entry is damaged."""
+    """Parse a zip entry as a JSON object. If it is invalid, report that and return None."""
     try:
         return fields_in(json.loads(read_entry(archive, entry, out.name), strict=False))
     except (ValueError, RecursionError):

@@ -1,4 +1,4 @@
-"""Google Keep's notes in a zip of Takeout: a JSON file for each, with the attachments beside it.
+"""Import of Google Keep's notes from a Takeout archive: one JSON file each, beside the attachments.
 
 The name of the folder depends on the user's language, so a note is recognised by its fields.
 """
@@ -24,11 +24,11 @@ GZIP_MARK = b"\x1f\x8b"
 _READ_BYTES = 1024 * 1024
 _MOST_ENTRIES = 200_000
 _SEARCHED_BYTES = 256 * 1024 * 1024
-"""An archive of photos may have 50 GB. One without a note in so much stays a private file."""
+"""How far to search an archive for a note. One of photos may have 50 GB."""
 _MOST_RATIO = 300
 KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
 _FILES_TRIED = 3
-"""Of each folder. Google Photos has a JSON file for every picture."""
+"""JSON files examined in each folder. Google Photos has one for every picture."""
 
 
 class _Unpacked(gzip.GzipFile):
@@ -43,7 +43,7 @@ _DAMAGE = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError,
 
 
 def keep_folder_in_tgz(path: Path) -> str | None:
-    """Find the folder with the notes; None for any other archive."""
+    """Find the folder of Google Keep's notes in a .tgz archive, if it has one."""
     try:
         for name, file in _files(path, _SEARCHED_BYTES):
             if not name.startswith("Takeout/"):
@@ -56,7 +56,7 @@ def keep_folder_in_tgz(path: Path) -> str | None:
 
 
 def unfold_keep_tgz(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out notes and attachments; yields how many notes there are so far."""
+    """Repack a Google Keep .tgz as a zip, and write its notes as files. Yield the count so far."""
     folder, repacked = keep_folder_in_tgz(path), out.folder / ".repacked"
     try:
         with zipfile.ZipFile(repacked, "x") as archive:
@@ -89,7 +89,7 @@ def _files(path: Path, most_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
 
 
 def keep_folder(archive: zipfile.ZipFile) -> str | None:
-    """Find the folder with the notes."""
+    """Find the folder of Google Keep's notes in a zip archive, if it has one."""
     tried: dict[str, int] = {}
     for entry in visible_files(archive):
         if entry.filename.endswith(".json") and entry.filename.count("/") <= 3:
@@ -101,7 +101,7 @@ def keep_folder(archive: zipfile.ZipFile) -> str | None:
 
 
 def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out notes and attachments; yields how many notes there are so far."""
+    """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
     with open_zip(path, out.name) as archive:
         folder, files = keep_folder(archive), visible_files(archive)
         entries = [one for one in files if dirname(one.filename) == folder]
@@ -140,7 +140,7 @@ def _note(fields: Fields) -> Note:
 
 
 class _Attachments:
-    """Files beside the notes. Only those that a note shows are written out."""
+    """Attachments in a Google Keep archive. Each is extracted when a note first refers to it."""
 
     def __init__(self, archive: zipfile.ZipFile, entries: list[zipfile.ZipInfo], out: Unfolding) -> None:
         self._archive, self._out = archive, out
@@ -152,7 +152,7 @@ class _Attachments:
         self._paths: dict[str, str] = {}
 
     def link(self, fields: object) -> str:
-        """Write out an attachment once, and return the link to it."""
+        """Extract an attachment unless that is done already, and return a Markdown link to it."""
         stated = text_in(fields, "filePath")
         entry = self._entries.get(stated) or self._entries.get(splitext(stated)[0])
         if entry is None:

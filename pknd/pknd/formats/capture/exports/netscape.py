@@ -1,4 +1,4 @@
-"""Bookmarks in HTML, the form that browsers share. linkding, Pinboard, Shaarli and Pocket have it as well."""
+"""Import of bookmarks in Netscape's HTML format, which browsers and many services export."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.syntax.encodings import decode_html
 
 MOST_BYTES = 256 * 1024 * 1024
-"""Some 500,000 bookmarks with their icons."""
+"""Limit on a bookmark file: some 500,000 bookmarks with their icons."""
 _TAG = re.compile(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
     r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)>",
@@ -29,18 +29,18 @@ _ROOTS = frozenset(
         *("other bookmarks", "mobile bookmarks"),
     }
 )
-"""Folders that browsers have by themselves; they say nothing of a page."""
+"""Built-in folders of browsers, which do not become tags."""
 _ROOT_MARKS = ("personal_toolbar_folder", "unfiled_bookmarks_folder")
 _READING_LIST = "com.apple.readinglist"
 
 
 def unfold_html_bookmarks(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the bookmarks of a page; yields how many there are so far."""
+    """Write the bookmarks of an HTML export as note files. Yield the count so far."""
     yield from write_bookmarks(_bookmarks(read_text(path, out.name)), out)
 
 
 def read_text(path: Path, name: str) -> str:
-    """Read a whole text.
+    """Read and decode a whole export file.
 
     Raises:
         CaptureError: it is too large.
@@ -100,7 +100,7 @@ def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread
 
 
 def _folder(said: dict[str, str], name: str) -> str:
-    """The tag that a folder becomes; none for one that each browser has."""
+    """Return the tag for a bookmark folder, or "" for a browser's built-in folder."""
     if said.get("id", "").lower() == _READING_LIST:
         return TO_READ
     if name.casefold() in _ROOTS or any(mark in said for mark in _ROOT_MARKS):

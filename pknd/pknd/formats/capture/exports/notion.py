@@ -1,6 +1,6 @@
-"""Notion's exports: a zip, or zips in a zip, with a page a file in Markdown or HTML, and databases as tables.
+"""Import of Notion's exports: zips of pages in Markdown or HTML, and of databases in CSV.
 
-Notion adds an id to the names of pages. The id is their key, and the names are cleaned, also in links.
+Notion adds an id to each file name. It becomes the page's key, and is removed from names and links.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]
 
 
 def is_notion(names: list[str]) -> bool:
-    """Whether a zip with these entries is an export of Notion."""
+    """Tell whether a zip with these entry names is a Notion export."""
     files = [name for name in names if is_visible(name) and not name.endswith("/")]
     if files and all(_PART.search(name) for name in files):
         return True
@@ -43,7 +43,7 @@ def is_notion(names: list[str]) -> bool:
 
 
 def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out pages, tables and attachments; yields how many pages there are so far."""
+    """Write a Notion export's pages, tables and attachments as files. Yield the count of pages so far."""
     with ExitStack() as opened:
         archives = [opened.enter_context(open_zip(path, out.name))]
         for number, entry in enumerate(visible_files(archives[0])):
@@ -102,7 +102,7 @@ def _key(entry: ZipInfo) -> str:
 
 
 def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]) -> str:
-    """Write links to the new names of pages and attachments."""
+    """Rewrite the links in a Notion page to the new paths of their targets."""
 
     def replaced(link: re.Match[str]) -> str:
         target = link[1]
@@ -122,7 +122,7 @@ def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]
 
 
 def _page_in_html(source: str) -> str:
-    """Write a page as Notion does in Markdown: the title, a line for each property, the text."""
+    """Convert a Notion page from HTML to Markdown: its title, a line for each property, its text."""
     root = parsed_html(source)
     body = None if root is None else _first(root, "div", "page-body")
     if root is None or body is None:
@@ -143,7 +143,7 @@ def _first(root: Element, tag: str, kind: str) -> Element | None:
 
 
 def _words(element: Element) -> str:
-    """The text of a field; several values are parted by commas."""
+    """Return the text of a property or title element, with several values joined by commas."""
     values = [one for one in element.iter("span") if "selected-value" in (one.get("class") or "")]
     texts = ["".join(one.itertext()) for one in values or [element]]
     return ", ".join(" ".join(text.split()) for text in texts).removeprefix("@")

@@ -1,4 +1,4 @@
-"""Pinboard's exports in JSON and XML. The one in HTML is read like that of a browser."""
+"""Import of Pinboard's exports in JSON and XML. Its HTML export is read like a browser's."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pknd.formats.capture.fields.dates import moment_of
 
 
 def unfold_pinboard(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the bookmarks of an export; yields how many there are so far."""
+    """Write the bookmarks of a Pinboard export as note files. Yield the count so far."""
     text = read_text(path, out.name).strip()
     entries = _in_xml(text, out.name) if text.startswith("<") else _in_json(text, out.name)
     yield from write_bookmarks(map(_bookmark, entries), out)

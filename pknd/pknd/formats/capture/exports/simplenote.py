@@ -1,4 +1,4 @@
-"""Simplenote's exports: a zip with all notes in one JSON file."""
+"""Import of Simplenote's exports: a zip with all notes in one JSON file."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _LINK = re.compile(r"simplenote://note/([\w-]+)")
 
 
 def simplenote_entry(archive: zipfile.ZipFile) -> zipfile.ZipInfo | None:
-    """Find the file with the notes."""
+    """Find the JSON file of notes in a Simplenote zip, if there is one."""
     named = (one for one in visible_files(archive) if one.filename.endswith("source/notes.json"))
     return next((one for one in named if '"activeNotes"' in head_of(archive, one)), None)
 
 
 def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the notes; yields how many there are so far."""
+    """Write the notes of a Simplenote export as Markdown files. Yield the count so far."""
     with open_zip(path, out.name) as archive:
         entry = simplenote_entry(archive)
         fields = None if entry is None else read_fields(archive, entry, out)

@@ -1,4 +1,4 @@
-"""TextBundles in a zip, as Bear and Ulysses write them: a folder for each note, with text and assets."""
+"""Import of zipped TextBundles from Bear and Ulysses: a folder for each note, with its assets."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ _TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 
 def is_textbundles(names: Sequence[str]) -> bool:
-    """Tell whether a zip with these entries has notes as TextBundles."""
+    """Tell whether a zip with these entry names contains TextBundles."""
     return any(f"{_BUNDLE}text." in name for name in names)
 
 
 def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out notes and attachments; yields how many notes there are so far."""
+    """Write the notes and assets of zipped TextBundles as files. Yield the count of notes so far."""
     with open_zip(path, out.name) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
         trashed = others = 0

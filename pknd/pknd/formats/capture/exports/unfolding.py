@@ -1,6 +1,6 @@
-"""Folder that an export is written out into: notes with front matter, and attachments beside them.
+"""Unpacking of another program's export into a temporary folder of notes and attachments.
 
-The files are imported like those of any folder. Each has a key, by which a newer export continues its item.
+The files are then imported like any folder. Each has a key, by which a newer export updates its item.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
 
 MOST_ENTRIES = 1_000_000
-"""Of one export; a folder may have as many files."""
+"""Limit on the files of one export."""
 _NAME_BYTES = 180
-"""File systems take 255, and a number and a suffix may follow."""
+"""Limit on a file name. File systems allow 255 bytes, and a number and a suffix may be added."""
 _ROOM_STEP = 64 * 1024 * 1024
-"""After so many bytes the room on the volume is checked again."""
+"""Bytes written between two checks of the free disk space."""
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _TITLE_CHARS, _BEGINNING_CHARS = 80, 500
@@ -37,9 +37,9 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 @dataclass(slots=True)
 class Note:
-    """Entry of an export, as its front matter says it.
+    """Note read from an export, to be written as Markdown with front matter. `created` is in ms.
 
-    `created` is in ms. `held_back` is the field by which its program keeps it private, as in `shared: no`.
+    `held_back` is a front matter field that keeps it private, such as `("shared", "no")`.
     """
 
     title: str
@@ -64,11 +64,11 @@ class NoteFacts:
 
 @dataclass(slots=True)
 class Unfolding:
-    """Writer of one export's entries below `folder`.
+    """Writer that unpacks one export into the temporary `folder`.
 
-    `keys` has the key of each file by its path in the folder. `check_room` raises DomainError if the volume
-    has no room for so many bytes. `problems` are entries that could not be read; `remarks` are for the user.
-    `unread` are the paths of data files that may repeat private notes.
+    `keys` maps each written path to its stable key. `check_room` raises DomainError if that many bytes would
+    not fit on disk. `problems` are unreadable entries, and `remarks` are notices for the user. `unread` are
+    the paths of data files that may contain copies of private notes.
     """
 
     folder: Path
@@ -84,7 +84,7 @@ class Unfolding:
     _unchecked: int = _ROOM_STEP
 
     def place(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
-        """Choose a free path for a file, made of names that any file system takes."""
+        """Reserve an unused relative path for a file, made of names that any file system accepts."""
         parts = [part for one in folders if (part := file_name(one))]
         stem = file_name(name) or "Untitled"
         suffix = system.allowed_name(_NOT_IN_NAMES.sub("-", suffix))
@@ -100,7 +100,7 @@ class Unfolding:
         return self.place(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
 
     def write_note(self, path: str, key: str, note: Note) -> None:
-        """Write a note to a path that `place` gave."""
+        """Write a note as Markdown with front matter, to a path that `place` returned."""
         if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
             # The note's own front matter becomes text behind ours, but its word on readers counts.
             stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
@@ -111,13 +111,13 @@ class Unfolding:
         self.notes += 1
 
     def write(self, path: str, key: str, data: bytes) -> None:
-        """Write a whole file."""
+        """Write bytes to a new file, and record its key."""
         with self.create(path, key) as file:
             self.spend(len(data))
             file.write(data)
 
     def create(self, path: str, key: str) -> IO[bytes]:
-        """Open a new file. Call `spend` before each write.
+        """Open a new file for writing, and record its key. Call `spend` before each write.
 
         Raises:
             CaptureError: the export has too many entries.
@@ -133,10 +133,10 @@ class Unfolding:
         return target.open("xb")
 
     def spend(self, size: int) -> None:
-        """Check the room on the volume from time to time.
+        """Count bytes about to be written, and check the free disk space now and then.
 
         Raises:
-            DomainError: it would be full.
+            DomainError: the disk would be full.
         """
         self._unchecked += size
         if self._unchecked >= _ROOM_STEP:
@@ -145,23 +145,23 @@ class Unfolding:
             self._unchecked = 0
 
     def failed(self, entry: str, problem: str) -> None:
-        """Note an entry that cannot be read; the others are imported."""
+        """Report an entry that cannot be read. The import continues with the others."""
         self.problems.append(FailedFile(f"{self.name}/{entry}", problem))
 
     def left_out(self, count: int, reason: str) -> None:
-        """Tell the user of entries that are not imported on purpose."""
+        """Tell the user how many entries are skipped on purpose, and why."""
         if count:
             self.remarks.append(f"{amounts.count(count, 'entry is', 'entries are')} left out: {reason}")
 
 
 def title_in(text: str) -> str:
-    """Make a title of the first line of a note that has none."""
+    """Make a title from the first line of a note's text."""
     line = first_line(text, strip="#") or "Untitled"
     return line if len(line) <= _TITLE_CHARS else f"{line[: _TITLE_CHARS - 1]}…"
 
 
 def note_text(note: Note) -> str:
-    """Write a note in Markdown with front matter."""
+    """Format a note as Markdown with front matter."""
     fields = [f"title: {_quoted(note.title)}"] if note.title.strip() else []
     if note.created is not None:
         fields.append(f"created: {_moment(note.created)}")
@@ -194,7 +194,7 @@ def _moment(ms: int) -> str:
 
 
 def file_name(text: str) -> str:
-    """Make a name for a file or folder: visible, in one folder, and not too long."""
+    """Turn any text into a safe file name: not hidden, without slashes, and not too long."""
     plain = " ".join(_NOT_IN_NAMES.sub("-", text).split()).lstrip(". ")
     plain = system.allowed_name(plain)
     data = plain.encode("utf-8", "replace")
@@ -205,11 +205,11 @@ def file_name(text: str) -> str:
 
 
 def href(path: str, beside: str) -> str:
-    """Write a link from the file `beside` to the file `path`, both in the folder, as Markdown has it."""
+    """Return the percent-encoded relative link from the file `beside` to the file `path`."""
     relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(beside)}")
     return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
 
 
 def key_of(*parts: str) -> str:
-    """Make a key of whatever identifies an entry."""
+    """Hash the strings that identify an export's entry into a stable key."""
     return blake2b("\0".join(parts).encode("utf-8", "replace"), digest_size=16).hexdigest()

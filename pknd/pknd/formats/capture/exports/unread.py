@@ -1,4 +1,4 @@
-"""Archives and exports that an import takes as one file. They stay private, as notes in them may be."""
+"""Detection of archives and exports that are imported unopened, and so must stay private."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _ARCHIVE = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lzma", ".br", ".cpio", ".arj")
-"""For archives without a mark at their beginning, and damaged ones."""
+"""Suffixes for recognising archives that are damaged or have no magic number."""
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
 _COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
 _OTHER_EXPORTS = {
@@ -40,12 +40,12 @@ _OTHER_EXPORTS = {
     "ChatGPT": ('"mapping"', '"create_time"'),
     "Telegram": ('"messages"', '"date_unixtime"'),
 }
-"""Programs whose JSON or XML pkn does not read, with the words that its beginning has."""
+"""Export formats that pkn cannot read, with the strings that identify each one's beginning."""
 _RISK = "may hold private notes"
 
 
 def with_archive_private(captured: Captured, path: Path) -> Captured:
-    """Keep a file private if it is an archive or an export, and tell the user why; blocking."""
+    """Make a file private if it is an archive or an export, with a warning that says why. Blocking."""
     if captured.audience is not None or captured.media_type == "text/markdown":
         return captured
     head = read_head(path) if captured.data is None else captured.data[:HEAD_BYTES]
@@ -54,7 +54,7 @@ def with_archive_private(captured: Captured, path: Path) -> Captured:
 
 
 def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
-    """Keep a file private that pkn has not looked into."""
+    """Make a file private, with a warning that `what` may contain private notes."""
     reason = f"{what} {_RISK}"
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
@@ -62,12 +62,12 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
 
 
 def is_kept_private(captured: Captured) -> bool:
-    """Tell whether a file is private only because pkn has not looked into it."""
+    """Tell whether a file is private only because it is an unopened archive or export."""
     return captured.audience_reason.endswith(_RISK)
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Say what a file is and how to import its entries; None for an ordinary file."""
+    """Describe an archive or export, and how to import its entries. None for an ordinary file."""
     name, text = path.name.lower(), head_text(head)
     if name.endswith(_COMPRESSED_PICTURES) or (head.startswith(ZIP_MARK) and is_document(path)):
         return None

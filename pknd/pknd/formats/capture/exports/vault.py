@@ -1,4 +1,4 @@
-"""Zip archives of notes: a vault of Obsidian, or any folder of notes in Markdown or Org."""
+"""Import of zip archives of notes: an Obsidian vault, or any folder of Markdown or Org files."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ _COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
 def is_vault(names: Sequence[str]) -> bool:
-    """Whether a zip with these entries is a vault of Obsidian."""
+    """Tell whether a zip with these entry names is an Obsidian vault."""
     return any("/.obsidian/" in f"/{name}" for name in names)
 
 
 def is_notes(names: Sequence[str]) -> bool:
-    """Tell whether a zip with these entries has notes, and not a program or data with a README."""
+    """Tell whether a zip with these entry names holds notes, rather than code or data with a README."""
     files = [PurePosixPath(name.lower()) for name in names if is_visible(name) and not name.endswith("/")]
     notes = [one for one in files if one.suffix in _NOTES]
     others = sum(one.suffix not in _BESIDE_NOTES for one in files)
@@ -47,7 +47,7 @@ def is_notes(names: Sequence[str]) -> bool:
 
 
 def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write out the files of an archive as they are; yields how many notes there are so far."""
+    """Extract the files of a zip of notes unchanged. Yield the count of notes so far."""
     with open_zip(path, out.name) as archive:
         entries, is_known = visible_files(archive), is_vault(archive.namelist())
         tops = {one.filename.partition("/")[0] for one in entries}
@@ -69,7 +69,7 @@ def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _write_ignore_files(archive: zipfile.ZipFile, out: Unfolding, *, is_wrapped: bool) -> None:
-    """Let the import leave out the same files as in the folder that was packed."""
+    """Extract `.gitignore` and `.pknignore` files, so that the import obeys them."""
     for entry in archive.infolist():
         folder, _, name = entry.filename.rpartition("/")
         if name in _IGNORE_FILES and is_file(entry) and is_visible(folder):

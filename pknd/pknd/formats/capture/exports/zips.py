@@ -1,4 +1,4 @@
-"""Zip archives that anybody may have made: bounded, and never written out of their folder."""
+"""Safe reading of untrusted zip archives, with guards against zip bombs and path traversal."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
 
 _LIST_BYTES = 256 * 1024 * 1024
-"""Of an archive's list of entries, which is read at once: a million take less."""
+"""Limit on the central directory, which is read at once. A million entries take less."""
 _END = b"PK\x05\x06"
 _END_BYTES = 22
 _COMMENT_BYTES = 65_535
 _SUSPICIOUS_RATIO = 300
-"""Texts shrink to a tenth, mostly."""
+"""Compression ratio that suggests a zip bomb. Texts mostly shrink to a tenth."""
 _SUSPICIOUS_BYTES = 256 * 1024 * 1024
 _COPY_BYTES = 1024 * 1024
 _ENCRYPTED, _UTF8 = 0x1, 0x800
 _TEXT_BYTES = 64 * 1024 * 1024
 _MOST_LEVELS = 60
-"""Folders within each other; the walk through a folder ends at 64."""
+"""Limit on nested folders. The folder walk itself ends at 64."""
 _DAMAGE = (
     zipfile.BadZipFile,
     zlib.error,
@@ -46,15 +46,15 @@ _DOCUMENT_SUFFIXES = (
 )
 ZIP_MARK = b"PK\x03\x04"
 HEAD_BYTES = 16 * 1024
-"""The beginning of a file that tells its program."""
+"""Bytes read from the start of a file to detect its format."""
 
 
 @contextmanager
 def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile.ZipFile]:
-    """Open an archive. `checked`: its entries are to be written out.
+    """Open a zip archive. With `checked`, first make sure that it is safe to extract.
 
     Raises:
-        CaptureError: it is damaged, has too many entries, unfolds without end, or reaches out of its folder.
+        CaptureError: it is damaged, has too many entries, is a zip bomb, or has a path outside its folder.
     """
     try:
         if _list_bytes(path) > _LIST_BYTES:
@@ -70,7 +70,7 @@ def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile
 
 
 def _name_of(entry: zipfile.ZipInfo) -> str:
-    """Read a name as it was meant. macOS and Linux write UTF-8 without the flag, and Windows writes `\\`."""
+    """Decode an entry's name. macOS and Linux write UTF-8 without its flag, and Windows backslashes."""
     name = entry.filename
     if not entry.flag_bits & _UTF8:
         with suppress(UnicodeError):
@@ -79,7 +79,7 @@ def _name_of(entry: zipfile.ZipInfo) -> str:
 
 
 def is_document(path: Path) -> bool:
-    """Tell whether a zip is one document, such as a text of Word; blocking."""
+    """Tell whether a zip file is really one document, such as a Word file. Blocking."""
     name = path.name.lower()
     if name.endswith((*_DOCUMENT_SUFFIXES, ".zip")):
         return not name.endswith(".zip")
@@ -95,7 +95,7 @@ def _too_many(name: str) -> CaptureError:
 
 
 def _list_bytes(path: Path) -> int:
-    """Read the size of the list of entries; 0 if there is none, which `zipfile` reports."""
+    """Read the size of a zip's central directory. Return 0 if it has none; `zipfile` reports that."""
     with path.open("rb") as file:
         size = file.seek(0, 2)
         file.seek(max(0, size - _END_BYTES - _COMMENT_BYTES))
@@ -130,7 +130,7 @@ def _check(entries: list[zipfile.ZipInfo], name: str) -> None:
 
 
 def is_file(entry: zipfile.ZipInfo) -> bool:
-    """Whether an entry is an ordinary file that can be read."""
+    """Tell whether an entry is a regular file: not a folder, not a symbolic link, not encrypted."""
     mode = entry.external_attr >> 16
     is_link = stat.S_ISLNK(mode)
     return not entry.is_dir() and not is_link and not entry.flag_bits & _ENCRYPTED
@@ -141,12 +141,12 @@ def is_encrypted(archive: zipfile.ZipFile) -> bool:
 
 
 def is_visible(name: str) -> bool:
-    """Tell whether neither an entry nor a folder around it is hidden."""
+    """Tell whether a path in a zip has no hidden part, such as `.git` or `__MACOSX`."""
     return not any(part.startswith((".", "__MACOSX")) for part in name.split("/"))
 
 
 def visible_files(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
-    """List the files that are not hidden. Of several with one name the last counts."""
+    """List a zip's regular files that are not hidden. Of several with one name, keep the last."""
     return list(
         {
             one.filename: one for one in archive.infolist() if is_file(one) and is_visible(one.filename)
@@ -155,7 +155,7 @@ def visible_files(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
 
 
 def head_of(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> str:
-    """Read the beginning of a text."""
+    """Read the beginning of a zip entry as text."""
     with archive.open(entry) as file:
         return file.read(HEAD_BYTES).decode("utf-8-sig", "ignore")
 
@@ -163,7 +163,7 @@ def head_of(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> str:
 def read_entry(
     archive: zipfile.ZipFile, entry: zipfile.ZipInfo, name: str, *, most_bytes: int = _TEXT_BYTES
 ) -> bytes:
-    """Read a whole entry.
+    """Read a whole zip entry into memory.
 
     Raises:
         CaptureError: it is too large.
@@ -175,7 +175,7 @@ def read_entry(
 
 
 def copy_entry(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, to: IO[bytes], out: Unfolding) -> None:
-    """Write out an entry of any size."""
+    """Copy a zip entry of any size to a file, checking the free disk space."""
     with archive.open(entry) as file:
         while data := file.read(_COPY_BYTES):
             out.spend(len(data))

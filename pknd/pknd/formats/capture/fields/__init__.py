@@ -1,1 +1,1 @@
-"""Fields at the beginning of a text: audience, dates, language and tags."""
+"""Parsing of front matter, the fields at the top of a text: audience, dates, language and tags."""

@@ -1,7 +1,6 @@
-"""Who may read a text, by its own fields: its audience, and what other programs write to hold a text back.
+"""Audience that a text's front matter sets, directly or by other programs' fields like `draft`.
 
-Fields only ever narrow an audience: `publish: true` says nothing about people. In doubt the text is private,
-and the user is told why.
+Such fields only ever narrow an audience. In doubt the text is private, and the user is told why.
 """
 
 from __future__ import annotations
@@ -84,9 +83,11 @@ _TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "un
 
 @value_class
 class Readers:
-    """Who may read a text: `audience` None where it does not say, `reason` in words why it is narrower, and
-    `warning` where the user has to mend something. `circle`: a name that is none of the three audiences, so
-    that the text is private unless it is the name of a circle or a person."""
+    """Audience that a text sets for itself, or None if it sets none.
+
+    `reason` explains it to the user, and `warning` says what to fix. `circle` is a name other than private,
+    trusted or public. The text stays private unless that resolves to a circle or a person.
+    """
 
     audience: str | None = None
     reason: str = ""
@@ -95,8 +96,10 @@ class Readers:
 
 
 def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
-    """Who may read a text with these fields and tags. `unread` says what may have named its readers and
-    cannot be read."""
+    """Find the audience that a text's fields and tags set.
+
+    `unread` describes an unreadable line that may name an audience. It makes the text private.
+    """
     if unread:
         return Readers(PRIVATE, unread, f"{unread}; it is kept private")
     said = [entry for entry in entries if entry.name == AUDIENCE]
@@ -133,7 +136,7 @@ def _stated(said: Sequence[Field]) -> Readers:
 
 
 def _held_back(name: str, value: Value) -> str | None:
-    """Why a field makes a text private, in words; None where it does not."""
+    """Return the reason why a field such as `draft: true` makes a text private, or None."""
     if isinstance(value, dict):
         return _held_back_within(name, value)
     bare = _bare(name)
@@ -177,7 +180,7 @@ def _within(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
 
 @lru_cache(maxsize=1024)
 def _bare(name: str) -> str:
-    """A field's name as it is compared: `dg-publish` and `isPublished` become publish and published."""
+    """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` `published`."""
     bare = joined(name)
     short = _OF_PROGRAMS.sub("", bare)
     return short if short in _NAMES else bare
@@ -187,5 +190,5 @@ _NAMES = _HOLDS_BACK | _LETS_OUT | _STATUS | _VISIBILITY | _BUILD
 
 
 def names_readers(name: str) -> bool:
-    """Whether a field of this name may say who reads a text."""
+    """Tell whether a field of this name can affect a text's audience."""
     return name == AUDIENCE or _bare(name) in _NAMES

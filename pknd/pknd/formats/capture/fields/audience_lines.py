@@ -1,4 +1,4 @@
-"""Lines near the beginning of a text that seem to name its audience outside any readable field."""
+"""Detection of lines that seem to set a text's audience, but are not valid front matter."""
 
 from __future__ import annotations
 
@@ -21,8 +21,10 @@ _PARTS = ("aud", "dience")
 
 
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
-    """Describe the line where a text that begins with `head` seems to name its audience unreadably; empty if
-    there is none. Its front matter takes `end` lines and has these `entries`."""
+    """Describe a misplaced or misspelled `audience` field in `head`, the start of a text, or return "".
+
+    The front matter takes `end` lines and has these `entries`.
+    """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
         return ""
@@ -45,8 +47,7 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
-    """Find the first line, counted from 1, like `audience: …`; with `word` only if a known audience
-    follows."""
+    """Find the first line like `audience: x`, counted from 1. With `word`, x must be a known audience."""
     for at in range(begin, end):
         text = visible(lines[at])
         match = KEY.match(text)
@@ -58,7 +59,7 @@ def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = Fa
 
 
 def _stray_line(lines: Sequence[str], at: int) -> int | None:
-    """Find a line at the beginning of a text (line `at`) that names an audience outside the front matter."""
+    """Find an `audience:` line outside the front matter, in the text that starts at line `at`."""
     begin: int | None = at
     # Empty blocks are passed over.
     while begin is not None and bare(lines[begin]) in FENCES:
@@ -83,7 +84,7 @@ def _stray_line(lines: Sequence[str], at: int) -> int | None:
 
 
 def _is_within(value: Value) -> bool:
-    """Tell whether a value has a field called audience somewhere inside."""
+    """Tell whether a nested value has an `audience` key at any depth."""
     if isinstance(value, dict):
         return AUDIENCE in value or any(map(_is_within, value.values()))
     return isinstance(value, list) and any(map(_is_within, value))

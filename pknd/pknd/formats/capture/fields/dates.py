@@ -1,7 +1,7 @@
-"""Dates as people and programs write them.
+"""Parsing of dates in the many formats that people and programs write.
 
-A date without a time, or with a time but no zone, is a day. Its moment is midnight in UTC, which `pkn show`
-prints as that day in every time zone. A time with a zone is a moment.
+A date without a time or without a zone becomes midnight UTC, which `pkn show` prints as that day in every
+time zone.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _IN_NAME = re.compile(
 
 
 def moment_of(text: str) -> int | None:
-    """Milliseconds since 1970 of a date; None where it cannot be told, as for 03/05/2024."""
+    """Parse a date into ms since 1970. Return None if it is invalid or ambiguous, like 03/05/2024."""
     text = text.strip().strip("\"'")
     if not text.isascii():
         text = _SIGNS.sub("-", text)
@@ -83,7 +83,7 @@ def _of_names(match: re.Match[str], clock: str) -> int | None:
 
 
 def date_in_name(stem: str) -> int | None:
-    """The day that the name of a note begins or ends with."""
+    """Parse the date at the start or the end of a file name into ms since 1970, if there is one."""
     for match in _IN_NAME.finditer(stem):
         if match.start() == 0 or match.end() == len(stem):
             return _day(match[1], match[3], match[4])
@@ -108,7 +108,7 @@ def _moment(day: int, hour: int, minute: int, second: int, offset: int) -> int:
 
 
 def _offset(zone: str) -> int:
-    """Minutes east of Greenwich."""
+    """Parse a time zone such as `+01:00` into minutes east of UTC."""
     match = re.search(r"([+-])(\d{1,2}):?(\d{2})?$", zone)
     if match is None:
         return 0
@@ -116,7 +116,7 @@ def _offset(zone: str) -> int:
 
 
 def _with_zone(text: str) -> int | None:
-    """The moment of a date as mail has it, `Tue, 05 Mar 2024 10:00:00 +0100`."""
+    """Parse an email date, `Tue, 05 Mar 2024 10:00:00 +0100`, into ms. None if it has no zone."""
     try:
         found = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
     except (ValueError, TypeError, IndexError, OverflowError):

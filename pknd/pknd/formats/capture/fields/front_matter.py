@@ -1,8 +1,7 @@
 """Front matter: the block of fields at a text's beginning, in YAML, TOML or JSON.
 
-One rule stands above the others: no text goes to more people than its front matter says. Other fields are
-taken as far as they are clear. A line that may have named the readers and cannot be read makes the text
-private.
+No text may go to more people than its front matter says. So an unreadable line that may name the audience
+makes the text private. Other fields are used as far as they can be read.
 """
 
 from __future__ import annotations
@@ -54,9 +53,9 @@ _MOST = 40
 FRONT_MATTER_CHARS = 64 * 1024
 KNOWN_FIELDS = ("title", "tags", "lang", AUDIENCE, "kind", "date", "dated", "url")
 ID_FIELD, ID_SCHEME, LINKS_FIELD = "id", "pkn:", "links"
-"""Fields of an exported text: its item, and links that do not stand in the text."""
+"""Fields that `pkn export` writes: the item's id, and links that are not in the text."""
 REMARKS_MARK = "\n\n<!-- What follows was said about this text. It is no part of it. -->\n"
-"""Line of an exported text behind which its comments stand."""
+"""Separator in an exported text, after which the comments on it follow."""
 # Properties behind front matter begin here at the latest.
 _PROPERTIES_CHARS = 1024
 _ENDS_LATER = re.compile(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)
@@ -66,12 +65,11 @@ _BLANK = "\ufeff\u200b \t\r\n"
 
 @value_class
 class FrontMatter:
-    """`entries` are the fields in their order, and `body` is the text behind them, or the whole text where
-    there is no front matter.
+    """Text split into its front matter fields (`entries`) and the rest (`body`).
 
-    `begin` is where the text begins in `body`, behind fields that stand in it (Logseq, Notion). `broken` are
-    the numbers of lines that are no valid fields, and `unclosed` is that of a fence that no other closes.
-    `unread` says in words that a line may have named the readers and cannot be read.
+    `begin` is the offset in `body` after any inline properties, as Logseq and Notion write them. `broken` are
+    the numbers of invalid lines, and `unclosed` that of a fence without an end. `unread` describes an
+    unreadable line that may name the audience.
     """
 
     entries: Sequence[Field]
@@ -83,21 +81,20 @@ class FrontMatter:
 
     @property
     def is_exported(self) -> bool:
-        """Whether `pkn export` wrote the fields: then they say all, and the text is exactly what follows."""
+        """Tell whether `pkn export` wrote these fields. The body is then the item's exact text."""
         return _are_exported(self.entries)
 
     @property
     def readers(self) -> Readers:
-        """The readers whom the front matter names."""
+        """Return the audience that the front matter sets."""
         return readers_of(self.entries, unread=self.unread)
 
 
 def read_front_matter(text: str) -> FrontMatter:
-    """Read the front matter of a text.
+    """Split a text into its front matter and its body.
 
-    It stands between two lines `---` (or `---` and `...`) in YAML, between two lines `+++` in TOML, or is an
-    object in JSON, at the beginning of the text; blank lines may come before. Names of fields are read
-    whatever their case. A text without it may begin with properties.
+    Front matter is YAML between `---` lines, TOML between `+++` lines, or a JSON object. Blank lines may come
+    before it. Field names ignore case. Leading lines such as `key:: value` count as fields too.
     """
     head = text[:FRONT_MATTER_CHARS]
     opening = head.lstrip(_BLANK)[:1]
@@ -121,7 +118,7 @@ def read_front_matter(text: str) -> FrontMatter:
 
 
 def has_front_matter(head: str) -> bool:
-    """Tell whether a text begins with a fence that another closes."""
+    """Tell whether a text begins with a `---` or `+++` line that a later line closes."""
     lines = head.splitlines(keepends=True) if head.lstrip(_BLANK)[:1] in ("-", "+") else []
     at = first_line_at(lines)
     return at is not None and bare(lines[at]) in FENCES[:2] and fence_end(lines, at) is not None
@@ -135,7 +132,7 @@ def _are_exported(entries: Sequence[Field]) -> bool:
 
 
 def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
-    """Front matter between fences, and the number of lines that it takes."""
+    """Parse front matter between `---` or `+++` lines. Also return how many lines it takes."""
     nothing = FrontMatter((), text)
     lines = head.splitlines(keepends=True)
     at = first_line_at(lines) or 0
@@ -168,7 +165,7 @@ def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unclosed(text: str, lines: Sequence[str], at: int) -> FrontMatter:
-    """The first paragraph behind a fence that no other closes, if it has fields; it stays in the text."""
+    """Parse the first paragraph after an unclosed `---` as fields. The body keeps that paragraph."""
     begin = first_line_at(lines, at + 1)
     if begin is None or not _are_fields(lines, at + 1, len(lines)):
         return FrontMatter((), text)
@@ -200,7 +197,7 @@ def _in_json(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unread_in(found: ReadFields) -> str:
-    """Describe a line that is not a valid field but may name the audience."""
+    """Describe an invalid line that may name the audience, or return ""."""
     broken = frozenset(found.broken)
     return next(
         (
@@ -213,14 +210,13 @@ def _unread_in(found: ReadFields) -> str:
 
 
 def _may_name_readers(line: str) -> bool:
-    """Tell whether a line is like `draft:true`, which YAML does not read as a field."""
+    """Tell whether a line tries to set the audience, even in invalid YAML such as `draft:true`."""
     match = KEY.match(visible(line))
     return match is not None and names_readers(folded(match["key"]))
 
 
 def _are_fields(lines: Sequence[str], begin: int, end: int) -> bool:
-    """Tell whether fields are meant: in the first paragraph, without comments, or where a line names an
-    audience."""
+    """Tell whether these lines are meant as front matter, even if invalid, rather than as prose."""
     at = begin
     while at < end and (not bare(lines[at]) or lines[at].lstrip().startswith("#")):
         at += 1
@@ -231,7 +227,7 @@ def _are_fields(lines: Sequence[str], begin: int, end: int) -> bool:
 
 
 def leading_properties(text: str) -> tuple[list[Field], int]:
-    """The fields that a text begins with, and where they end (0 where there are none)."""
+    """Parse a text's leading `key:: value` or `Key: value` lines. Also return their end offset, or 0."""
     begin = _BEFORE.match(text)
     at = first = begin.end() if begin else 0
     entries: list[Field] = []

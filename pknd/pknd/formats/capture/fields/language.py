@@ -1,4 +1,4 @@
-"""Language tags, as people write them for a text."""
+"""Parsing of language tags and language names."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ LANGUAGE_HINT = "a tag such as en or pt-BR"
 
 
 def language_tag(text: str) -> str:
-    """Write a language tag in the form that is signed.
+    """Normalize a language tag, such as `pt_BR` to `pt-BR`.
 
     Raises:
-        ValueError: it has not the form of one (RFC 5646).
+        ValueError: it is not a valid tag (RFC 5646).
     """
     tag = text.strip().replace("_", "-")
     if _TAG.fullmatch(tag) is None or len(tag) > LANG_BYTES:
@@ -60,7 +60,7 @@ _NAMES = {
 
 
 def language_named(text: str) -> str | None:
-    """Find the language tag for a tag, a locale such as `en_US.UTF-8`, or a name; None if there is none."""
+    """Turn a tag, a locale such as `en_US.UTF-8`, or a name such as "German" into a language tag."""
     bare = text.strip().partition(".")[0]
     if (tag := _NAMES.get(bare.casefold())) is not None:
         return tag
@@ -71,7 +71,7 @@ def language_named(text: str) -> str | None:
 
 
 def language_note(tag: str | None) -> str | None:
-    """Describe how a text in this language is searched; None if there is a stemmer for it."""
+    """Warn that search has no stemmer for this language. Return None if it has one."""
     if tag is None or primary(tag) in LANGUAGES:
         return None
     return f"words in {tag} are found only as written; other endings are found in {', '.join(LANGUAGES)}"

@@ -1,4 +1,4 @@
-"""Lines at a text's beginning: blank ones, fences of front matter, and those that look like fields."""
+"""Helpers for the lines at the top of a text: blank lines, front matter fences, and fields."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def bare(line: str) -> str:
 
 
 def first_line_at(lines: Sequence[str], begin: int = 0) -> int | None:
-    """The first line that is not blank."""
+    """Return the index of the first line from `begin` on that is not blank."""
     return next((at for at in range(begin, len(lines)) if bare(lines[at])), None)
 
 
@@ -26,7 +26,7 @@ def paragraph_end(lines: Sequence[str], begin: int) -> int:
 
 
 def fence_end(lines: Sequence[str], at: int) -> int | None:
-    """The line that closes the block that line `at` opens; one at the left edge before an indented one."""
+    """Find the line that closes the front matter opened at line `at`, preferring an unindented one."""
     opening = bare(lines[at])
     ends = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
     indented = None
@@ -42,6 +42,6 @@ def fence_end(lines: Sequence[str], at: int) -> int | None:
 
 
 def is_field(line: str, known: Sequence[str]) -> bool:
-    """Whether a line looks like a field. Without a space behind its colon only one of a `known` name does."""
+    """Tell whether a line looks like `key: value`. A `known` key needs no space after its colon."""
     match = KEY.match(visible(line))
     return match is not None and (match["space"] is not None or folded(match["key"]) in known)

@@ -1,6 +1,6 @@
-"""Fields of front matter in YAML, TOML and JSON, each with its line.
+"""Parsers for front matter in YAML, TOML and JSON.
 
-Values stay texts: YAML takes `1.10`, `no` and `2024-01-01` for something else than their author wrote.
+All values stay strings, since YAML would misread `1.10`, `no` and `2024-01-01`.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _MOST_PARTS = 2048
 
 
 class Field(NamedTuple):
-    """One field: its name in lower case, its value, and its line, the text's first being 1."""
+    """One front matter field: its name in lower case, its value, and its line number from 1."""
 
     name: str
     value: Value
@@ -44,21 +44,21 @@ class Field(NamedTuple):
 
 
 class ReadFields(NamedTuple):
-    """Fields in their order, and the numbers of lines that are no valid fields."""
+    """Parsed fields in their order, and the numbers of the lines that are invalid."""
 
     entries: Sequence[Field]
     broken: Sequence[int] = ()
 
 
 class NotFields(Exception):
-    """The text between the fences is no list of fields."""
+    """Error for a block of text that cannot be parsed as fields."""
 
 
 def yaml_fields(block: str, first: int) -> ReadFields:
-    """The fields of a block whose first line is the text's line `first`.
+    """Parse a YAML block into fields. `first` is the number of its first line in the whole text.
 
     Raises:
-        NotFields: it is no mapping in YAML.
+        NotFields: it is not a YAML mapping.
     """
     lines = block.splitlines() if "#" in block else ()
     try:
@@ -83,8 +83,10 @@ def yaml_fields(block: str, first: int) -> ReadFields:
 
 
 def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence[str] = ()) -> Value:
-    """A value as its author wrote it. To YAML a comment begins in `tags: #a #b`; with the block's `lines` it
-    is a part of the value."""
+    """Convert a YAML node into strings, lists and dicts.
+
+    Given the block's `lines`, keep the hashtags in `tags: #a #b`, which YAML takes for a comment.
+    """
     if isinstance(node, yaml.ScalarNode):
         value = "" if node.tag == _NULL else str(node.value)
         if lines and not node.style and node.end_mark.line < len(lines):
@@ -108,10 +110,10 @@ def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence
 
 
 def toml_fields(block: str, first: int) -> ReadFields:
-    """As `yaml_fields`, of TOML.
+    """Parse a TOML block into fields. `first` is the number of its first line in the whole text.
 
     Raises:
-        NotFields: it is no TOML.
+        NotFields: it is not valid TOML.
     """
     try:
         table = tomllib.loads(block)
@@ -132,10 +134,10 @@ def toml_fields(block: str, first: int) -> ReadFields:
 
 
 def json_fields(text: str) -> tuple[ReadFields, int]:
-    """The fields of a JSON object that a text begins with, and where it ends.
+    """Parse the JSON object at the start of a text into fields. Also return its end offset.
 
     Raises:
-        NotFields: it begins with none.
+        NotFields: the text does not start with one.
     """
     begin = len(text) - len(text.lstrip())
     decoder = json.JSONDecoder(object_pairs_hook=_Pairs)
@@ -149,11 +151,11 @@ def json_fields(text: str) -> tuple[ReadFields, int]:
 
 
 class _Pairs(list[tuple[str, object]]):
-    """An object of JSON, in which a name may stand twice."""
+    """JSON object as a list of pairs, so that duplicate keys are kept."""
 
 
 def _written(value: object) -> Value:
-    """A value of TOML or JSON as its author wrote it."""
+    """Convert a TOML or JSON value into strings, lists and dicts."""
     match value:
         case None:
             return None
@@ -172,8 +174,7 @@ def _written(value: object) -> Value:
 
 
 def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
-    """The fields of lines that are not valid as a whole: each field is read by itself, and of one that is not
-    valid either its line counts as a text."""
+    """Parse invalid YAML one field at a time. A field that is itself invalid keeps its raw text."""
     entries: list[Field] = []
     broken: list[int] = []
     for at, part in _parts(lines):
@@ -195,7 +196,7 @@ def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
 
 
 def _parts(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
-    """Lines of one field each, with the place of the first; blank lines and comments are left out."""
+    """Group lines by field, and yield each group with its index. Skip blank lines and comments."""
     begin: int | None = None
     for at, line in enumerate(lines):
         if line[:1] in " \t-]})" and begin is not None:
@@ -208,7 +209,7 @@ def _parts(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
 
 
 def flat(value: Value) -> Iterator[str]:
-    """The texts in a value: itself, or those of a list within lists."""
+    """Yield the strings in a value, flattening nested lists."""
     waiting: list[Iterator[Value]] = [iter((value,))]
     for _ in range(_MOST_PARTS):
         one = next(waiting[-1], _END)
@@ -227,7 +228,7 @@ _END = "\0end"
 
 @lru_cache(maxsize=1024)
 def joined(name: str) -> str:
-    """A folded name without what joins its words: `created_at`, `created-at` and `createdAt` are the same."""
+    """Remove the separators from a lower-case field name, so `created_at` equals `createdat`."""
     return _JOINERS.sub("", name)
 
 
@@ -236,5 +237,5 @@ def folded(key: str) -> str:
 
 
 def visible(text: str) -> str:
-    """Without characters that nobody sees, such as a byte order mark or a zero width space."""
+    """Remove invisible characters, such as a byte order mark or a zero-width space."""
     return text if text.isascii() else "".join(char for char in text if unicodedata.category(char) != "Cf")

@@ -1,4 +1,4 @@
-"""Tags as they are stored: one rule for options, front matter and filters."""
+"""Normalization of tags, the same for options, front matter and filters."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ _SHOWN_CHARS = 40
 
 
 class BadTag(DomainError):
-    """Text that cannot be a tag."""
+    """Error for a text that cannot be a tag."""
 
     def __init__(self, problem: str) -> None:
         super().__init__(ErrorCode.BAD_REQUEST, problem, _HINT)
 
 
 def clean_tag(text: str) -> str:
-    """Clean a tag: without the `#` that people type before it, its words joined by hyphens.
+    """Normalize a tag: remove a leading `#`, and join its words with hyphens.
 
     Raises:
-        BadTag: nothing is left, it holds characters that nobody sees, or it has more than 128 bytes.
+        BadTag: it is empty, has invisible characters, or is longer than 128 bytes.
     """
     tag = "-".join(text.strip().lstrip("#").split())
     if not tag:
@@ -43,7 +43,7 @@ def clean_tag(text: str) -> str:
 
 
 def clean_tags(tags: Iterable[str]) -> tuple[str, ...]:
-    """Clean tags, and keep each one once.
+    """Normalize tags, and remove duplicates.
 
     Raises:
         BadTag: see `clean_tag`.

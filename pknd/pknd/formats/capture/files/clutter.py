@@ -1,4 +1,4 @@
-"""Folders and files that programs make and nobody wrote: packages, caches, builds, trash, leftovers."""
+"""Detection of clutter that an import skips: packages, caches, build output, trash and backups."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NEVER_TAKEN = frozenset(
         *(".directory", ".nomedia", ".stfolder", ".stignore", ".pkn-export.json"),
     }
 )
-"""The innards of version control, and what file managers and exports leave behind: not worth a word."""
+"""Names that are skipped without a report: files of version control, file managers and exports."""
 
 _FOLDERS = {
     "node_modules": "installed packages",
@@ -64,8 +64,7 @@ _BUILDS = {
     "_book": ("book.json", "_bookdown.yml", "_quarto.yml"),
     "book": ("book.toml",),
 }
-"""Folders that hold what a program built, where one of these files lies beside them: a folder of notes may
-have any of these names."""
+"""Folders that count as build output only if one of these project files is beside them."""
 _LOGSEQ = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
@@ -125,7 +124,7 @@ _CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
-    """Say why a folder is clutter by its name and by the names `beside` it."""
+    """Return why a folder is clutter, judging by its name and its siblings' names, or None."""
     if name in _FOLDERS:
         return _FOLDERS[name]
     if _TRASH_OF_A_VOLUME.fullmatch(name):
@@ -141,12 +140,12 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
 
 
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
-    """Say why a folder is clutter by what lies in it."""
+    """Return why a folder is clutter, judging by the names in it, or None."""
     return next((reason for mark, reason in _MARKS.items() if mark in names), None)
 
 
 def clutter_file(name: str) -> str | None:
-    """Say why a file is clutter."""
+    """Return why a file is clutter, judging by its name, or None."""
     if _MERGE_TOOL.search(name):
         return "a copy from a merge conflict"
     if re.search(r"\.Conflict\.\w+$", name):  # Resilio
@@ -174,7 +173,7 @@ def _is_conflict_remark(remark: str) -> bool:
 
 
 def _is_conflict_copy(name: str) -> bool:
-    """Judge a name in small letters. One word is not enough: people write notes on conflicts."""
+    """Tell whether a lower-case name is that of a sync tool's conflict copy."""
     return _CONFLICT_MARK.search(name) is not None or any(
         _is_conflict_remark(remark)
         for remark in _REMARK.findall(unicodedata.normalize("NFKC", name)) + _REMARK.findall(name)

@@ -1,4 +1,4 @@
-"""Walk over the files of a folder, in a steady order, without ever leaving it."""
+"""Walk of a folder for an import, in sorted order and without following symbolic links."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ MOST_LEVELS = 64
 
 @value_class
 class _Patterns:
-    """The patterns of one ignore file; `base` is the folder that they are about, with a slash at its end."""
+    """Patterns of one ignore file. `base` is the folder that they apply to, with a trailing slash."""
 
     base: str
     name: str
@@ -50,13 +50,13 @@ class _Patterns:
 
 @value_class
 class IgnoreRules:
-    """The ignore files that hold in one folder, the outermost first."""
+    """Rules of all `.gitignore` and `.pknignore` files that apply in a folder, the outermost first."""
 
     git: tuple[_Patterns, ...] = ()
     own: tuple[_Patterns, ...] = ()
 
     def inside(self, folder: str, names: Iterable[str]) -> IgnoreRules:
-        """Add the ignore files of a folder, of which `names` are the entries."""
+        """Return these rules plus those of a folder's ignore files. `names` are the folder's entries."""
         rules, names = self, frozenset(names)
         if ".git" in names:
             # A repository inside another one is told nothing by it.
@@ -69,7 +69,7 @@ class IgnoreRules:
         return rules
 
     def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Name the ignore file that leaves a path out; empty where one says to take it, None if none says."""
+        """Name the ignore file that excludes a path. Return "" if one includes it, None if none matches."""
         for patterns in (*reversed(self.own), *reversed(self.git)):
             inner = path[len(patterns.base) :] + ("/" if is_folder else "")
             ignored = patterns.spec.check_file(inner).include
@@ -79,7 +79,7 @@ class IgnoreRules:
 
 
 def rules_above(folder: str) -> IgnoreRules:
-    """Read the ignore files of the folders around `folder`."""
+    """Read the ignore files in all parent folders of `folder`."""
     rules = IgnoreRules()
     parents: list[str] = []
     above = os.path.dirname(folder)  # noqa: PTH120
@@ -93,7 +93,7 @@ def rules_above(folder: str) -> IgnoreRules:
 
 
 def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
-    """The patterns of an ignore file; none where it cannot be read. Bad lines are passed over, as by git."""
+    """Read the patterns of an ignore file, if it is readable. Skip invalid lines, as git does."""
     try:
         with open_regular(Path(folder, name)) as file:
             data = file.read(_MOST_BYTES)
@@ -117,10 +117,9 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
 
 @value_class
 class FoundFile:
-    """File of a walk, or the reason for leaving it out.
+    """File or folder found by a walk. `problem` is an error, and `ignored` the reason to skip it.
 
-    `ignored` says in words why a file, or a whole folder, is left out; `secret` that it holds keys or
-    passwords.
+    `secret` means that it is skipped because it contains keys or passwords.
     """
 
     path: Path
@@ -131,13 +130,13 @@ class FoundFile:
 
 
 class KnownFiles(Protocol):
-    """Files that an earlier walk has judged. A later walk passes over them."""
+    """Record of the files that an earlier walk saw, so that a later one can skip unchanged files."""
 
     def enter(self, folder: str) -> None:
-        """Note a folder whose files are taken."""
+        """Record that the walk has entered a folder."""
 
     def is_known(self, entry: os.DirEntry[str]) -> bool:
-        """Tell whether a regular file is still as it was."""
+        """Tell whether a regular file is unchanged since the earlier walk."""
 
 
 def walk(
@@ -147,15 +146,12 @@ def walk(
     also: AbstractSet[Path] = frozenset(),
     known: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """Find the files at and below `roots`, sorted by name, each once, and all that is left out with the
-    reason.
+    """Yield the files at and below `roots`, sorted by name. Skipped ones come with the reason.
 
-    A folder that is left out is told once, without its files. `everything` takes all of it, `also` those
-    paths. A root is taken as it was named, unless it is secret; of several, which a shell may have listed,
-    folders are judged like others.
-
-    Links inside a folder are not followed, and one that leads out of it is reported, so that importing a
-    folder can never publish what lies elsewhere. Pipes, sockets and devices are reported.
+    A skipped folder is yielded once, without its files. `everything` turns skipping off, and `also` does so
+    for those paths. A root is skipped only if it is secret, or is one of several folders and is clutter.
+    Symbolic links inside a folder are not followed, so that an import never publishes what lies elsewhere.
+    One that leads outside is reported, as are pipes, sockets and devices.
     """
     seen: set[str] = set()
     named = frozenset(str(Path.cwd() / root) for root in roots)
@@ -184,7 +180,7 @@ def walk(
 
 @value_class
 class _Reason:
-    """Reason for leaving out a file or folder."""
+    """Reason for skipping a file or folder."""
 
     words: str
     secret: bool = False
@@ -192,7 +188,7 @@ class _Reason:
 
 @value_class
 class _Walk:
-    """The walk through one root. Paths are texts here: it is quick work for tens of thousands of files."""
+    """State of the walk through one root. It keeps paths as strings, which is faster."""
 
     root: Path
     seen: set[str]
@@ -204,8 +200,10 @@ class _Walk:
     def below(
         self, folder: str, rules: IgnoreRules, level: int, *, judged: bool = True, chosen: bool = False
     ) -> Iterator[FoundFile]:
-        """Find the files below a folder. A `judged` folder is left out if its entries show that all is
-        clutter; in a `chosen` one only secrets are left out."""
+        """Yield the files below a folder, recursively.
+
+        With `judged`, skip the folder if its entries mark it as clutter. With `chosen`, skip only secrets.
+        """
         try:
             with os.scandir(folder) as listed:
                 entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
@@ -278,7 +276,7 @@ class _Walk:
     def why_folder(
         self, path: str, name: str, beside: AbstractSet[str], rules: IgnoreRules, *, chosen: bool = False
     ) -> _Reason | None:
-        """Say why a folder is left out, by its name and by what lies `beside` it."""
+        """Return why a folder is skipped, judging by its name, its siblings and the ignore rules."""
         if self._is_taken(path):
             return None
         if (secret := secret_folder(name)) is not None:
@@ -294,7 +292,7 @@ class _Walk:
         return None if clutter is None else _Reason(clutter)
 
     def _why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
-        """Say why a file is left out; blocking. A secret is told as one, whatever else leaves it out."""
+        """Return why a file is skipped, or None. Being secret comes before other reasons. Blocking."""
         if self._is_taken(entry.path):
             return None
         mark = system.mark_of(entry)
@@ -319,7 +317,7 @@ class _Walk:
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
-    """Say why a folder is left out by what lies in it; clutter only where the folder is `judged` at all."""
+    """Return why a folder is skipped, judging by the names in it. Clutter counts only if `judged`."""
     if (secret := secret_by_entries(names)) is not None:
         return _Reason(secret, secret=True)
     clutter = clutter_by_content(names) if judged else None
@@ -339,7 +337,7 @@ def _linked(path: Path, root: Path) -> Iterator[FoundFile]:
     except (OSError, RuntimeError):
         yield FoundFile(path, root, CaptureError("broken-link", f"{shown(path)} is a broken link"))
         return
-    # A link to a file inside adds nothing: the walk meets that file under its own name.
+    # A symbolic link to a file inside adds nothing: the walk meets that file under its own name.
     if not target.is_relative_to(root):
         yield FoundFile(
             path,

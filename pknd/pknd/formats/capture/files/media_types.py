@@ -1,4 +1,4 @@
-"""The media type of bytes, by what they hold; a name only tells kinds of text apart."""
+"""Detection of a file's media type from its bytes. The suffix only tells kinds of text apart."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _LEAST_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, whole: bool) -> bool:
-    """Whether bytes are UTF-8 text; `whole` says that nothing follows them."""
+    """Tell whether bytes are UTF-8 text. `whole` means that they are the entire file."""
     if b"\0" in head or _ascii_format(head) is not None:
         return False
     try:
@@ -43,7 +43,7 @@ def is_text(head: bytes, *, whole: bool) -> bool:
 
 
 def may_be_text(head: bytes) -> bool:
-    """Whether bytes that are no UTF-8 look like a text in another encoding."""
+    """Tell whether bytes that are not UTF-8 look like text in another encoding."""
     if head.startswith(_UTF16_MARKS):
         return True
     return _ascii_format(head) is None and not any(
@@ -52,14 +52,14 @@ def may_be_text(head: bytes) -> bool:
 
 
 def rough_text(head: bytes) -> str:
-    """The ASCII characters of a text in whatever encoding, among others that mean nothing."""
+    """Decode bytes of unknown encoding roughly, so that at least their ASCII characters are right."""
     for mark in (*_UTF16_MARKS, codecs.BOM_UTF8):
         head = head.removeprefix(mark)
     return head.replace(b"\0", b"").decode("latin-1")
 
 
 def has_signature(head: bytes) -> bool:
-    """Whether bytes begin as a format that is no text to read, whatever signs it is written in."""
+    """Tell whether bytes begin like PDF, PostScript or RTF, which may be ASCII but are not plain text."""
     return _ascii_format(head) is not None
 
 
@@ -68,7 +68,7 @@ def _ascii_format(head: bytes) -> str | None:
 
 
 def text_type(name: str) -> str:
-    """The media type of a text by the suffix of its name."""
+    """Return the media type of a text file by the suffix of its name."""
     return text_format(name).media_type
 
 
@@ -81,7 +81,7 @@ def document_type(head: bytes, name: str) -> str | None:
 
 
 def _zip_type(head: bytes) -> str:
-    """Tell a zipped document without its suffix by its first entries."""
+    """Return the media type of a zip-based document by its first entries, or else `application/zip`."""
     for kind in DOCUMENT_BY_TYPE:
         if b"mimetype" + kind.encode() in head[:256]:
             return kind
@@ -92,10 +92,10 @@ def _zip_type(head: bytes) -> str:
 
 
 def media_type(head: bytes, name: str, *, whole: bool) -> str:
-    """The media type of a file that begins with `head`, RFC 6838 form.
+    """Detect the media type of a file that begins with `head`.
 
-    Text is what decodes as UTF-8 without NUL; its kind comes from the suffix. Anything else is told by
-    its signature, and PLAIN_BYTES where there is none that is known.
+    UTF-8 without NUL is text, whose type comes from the suffix. Other files are recognised by their
+    signature. An unknown one is PLAIN_BYTES.
     """
     if (known := document_type(head, name)) is not None:
         return known

@@ -1,4 +1,4 @@
-"""Capture of files: read safely, told apart by content."""
+"""Reading of a file of any type into `Captured`, the content of an item."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
 def capture_file(path: Path) -> Captured:
-    """Capture one file, which is read once and never waited for (a pipe is refused, not opened for reading).
+    """Read and parse one file into the content of an item. A pipe is refused, so it cannot hang.
 
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
@@ -119,7 +119,7 @@ def _capture_address(path: Path, address: str) -> Captured:
 
 
 def capture_text(path: Path, data: bytes, size: int) -> Captured:
-    """Capture a text of `size` bytes in UTF-8, or its beginning."""
+    """Parse a UTF-8 text file of `size` bytes. For a large file, `data` is only its beginning."""
     in_place = size > REFERENCE_ABOVE_BYTES
     try:
         text = data.decode("utf-8-sig", errors="ignore" if len(data) < size else "strict")
@@ -190,7 +190,7 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
 
 
 def _capture_bytes(path: Path, data: bytes) -> Captured:
-    """Capture bytes that are not UTF-8: convert a text in another encoding, or keep the file as it is."""
+    """Parse a file that is not UTF-8: convert it if it is text, or else keep its bytes."""
     decoded = _decoded(data)
     if decoded is not None:
         text, note = decoded
@@ -215,7 +215,7 @@ def _decoded(data: bytes) -> tuple[str, str] | None:
 
 
 def _hidden(captured: Captured, data: bytes) -> Captured:
-    """Keep bytes private that seem to begin with front matter naming an audience."""
+    """Make an undecodable file private if it seems to have front matter that sets an audience."""
     rough = rough_text(data[:_ROUGH_BYTES])
     if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
         return captured
@@ -228,7 +228,7 @@ def _hidden(captured: Captured, data: bytes) -> Captured:
 
 
 def file_name(path: Path) -> str:
-    """Make a file name that can be signed: bytes that are not UTF-8 are replaced."""
+    """Return a path's file name as valid UTF-8, with invalid bytes replaced."""
     name = path.name
     if name.isascii() and "\0" not in name:
         return name
@@ -246,8 +246,7 @@ def stem_of_name(name: str) -> str:
 
 
 def title_of(path: Path) -> str:
-    """Make the title of a note from its file name, as its program shows it: Logseq writes `a/b` as `a___b`
-    and percent-encodes characters, Notion adds an identifier."""
+    """Make a note's title from its file name, undoing Logseq's escapes and dropping Notion's id."""
     whole = stem_of(path)
     stem = _NOTION_ID.sub("", whole)
     if "%" in stem and (plain := unquote(stem, errors="replace")).isprintable() and "\ufffd" not in plain:
@@ -256,12 +255,12 @@ def title_of(path: Path) -> str:
 
 
 def shown(path: Path) -> str:
-    """Show a path in a message, without bytes that are not text."""
+    """Format a path for a message, replacing bytes that are not UTF-8."""
     return os.fsencode(path).decode("utf-8", errors="replace")
 
 
 def address_in(name: str, data: bytes) -> str | None:
-    """The web address of a whole `.url` or `.webloc` file; None for other files, and where there is none."""
+    """Extract the web address from a `.url` or `.webloc` shortcut. Return None for other files."""
     match suffix_of(name):
         case ".url":
             address = _in_shortcut(data)

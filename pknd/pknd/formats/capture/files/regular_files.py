@@ -1,4 +1,4 @@
-"""Opening a path that the user named, which may be anything but a file."""
+"""Safe opening of a path that the user named, which may be a pipe, a device or pkn's database."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
 
 
 class NotRegular(OSError):
-    """The path names a folder, a pipe or a device."""
+    """Error for a path that is a folder, a pipe or a device."""
 
 
 def open_regular(path: Path | str) -> BinaryIO:

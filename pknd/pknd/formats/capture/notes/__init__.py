@@ -1,1 +1,1 @@
-"""Notes in Markdown and other markup, read into title, fields and text."""
+"""Parsing of notes in Markdown and other markup into title, fields and text."""

@@ -1,7 +1,7 @@
-"""Notes that an export leaves in each of its folders.
+"""Manifests (`.pkn-export.json`) that `pkn export` leaves in each of its folders.
 
-A note says which file is which item, and has the fields of files that cannot hold any, such as pictures. An
-import reads these fields, so that a private picture stays private.
+A manifest maps files to items. It also has the metadata of files without front matter, such as pictures. An
+import reads it, so that a private picture stays private.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from pknd.formats.capture.notes.stated_tags import cleaned
 
 NOTE_NAME = ".pkn-export.json"
 _MOST_BYTES = 256 * 1024 * 1024
-"""A million files of one folder fit."""
+"""Limit on a manifest's size, enough for a million files."""
 
 
 @value_class
 class NotedFields:
-    """Fields of an item, as front matter has them; `date` in ms since 1970."""
+    """Metadata of an exported file that cannot have front matter. `date` is in ms since 1970."""
 
     title: str
     kind: str
@@ -38,10 +38,10 @@ class NotedFields:
 
 @value_class
 class NotedFile:
-    """A file that an export wrote: the id of its item, and the SHA-256 of its bytes in hexadecimal.
+    """Manifest entry for an exported file: its item's id, and the SHA-256 of its bytes in hex.
 
-    `version`, `author` and `expires` are those of its record. `aside`: another file has taken its place.
-    `private`: it has text that only this home holds. `original`: the user imported it, so it is theirs.
+    `version`, `author` and `expires` are those of its record. `aside`: another file has taken its path.
+    `private`: it has text that only this machine stores. `original`: the user imported this very file.
     """
 
     item: str
@@ -57,14 +57,14 @@ class NotedFile:
 
 @value_class
 class ExportNote:
-    """The note of one folder. `folders` are all folders of the export, and stand in its top folder alone."""
+    """Manifest of one exported folder. Only the top folder's manifest lists all `folders`."""
 
     files: Mapping[str, NotedFile] = field(default_factory=dict)
     folders: tuple[str, ...] = ()
 
 
 def read_note(folder: Path) -> ExportNote:
-    """Read the note of a folder; an empty one if there is none that can be read. Blocking."""
+    """Read a folder's export manifest. Return an empty one if it is missing or unreadable. Blocking."""
     path = folder / NOTE_NAME
     try:
         about = path.stat()
@@ -84,7 +84,7 @@ def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
 
 
 def note_text(note: ExportNote) -> str:
-    """Write a note, with a line for each file, so that tools for texts show its changes."""
+    """Serialize an export manifest as JSON, with one line for each file so that it diffs well."""
     files = ",\n".join(
         f" {json.dumps(name)}: {json.dumps(to_json(one, defaults=False))}"
         for name, one in sorted(note.files.items())
@@ -93,8 +93,7 @@ def note_text(note: ExportNote) -> str:
 
 
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
-    """Apply the fields that an export noted of a file; blocking. The text's own word on its readers counts
-    more."""
+    """Apply the metadata that an export manifest has for a file. The file's own audience wins. Blocking."""
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
         return captured

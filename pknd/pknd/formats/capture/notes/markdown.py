@@ -1,4 +1,4 @@
-"""Markdown: its fields, its title, and the text that becomes the payload."""
+"""Parsing of a Markdown text into fields, title and body."""
 
 from __future__ import annotations
 
@@ -17,10 +17,7 @@ __all__ = ["capture_markdown", "heading_of"]
 
 
 def capture_markdown(text: str, *, fallback_title: str, name: str | None = None) -> Captured:
-    """Read Markdown, with front matter or properties where it has some.
-
-    Fields that pkn does not use stay in the file alone.
-    """
+    """Parse Markdown and its front matter into the content of an item. Unknown fields are dropped."""
     front = read_front_matter(text)
     body = front.body
     said = stated(front, hashtags(body))
@@ -59,7 +56,7 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
 
 
 def _links(front: FrontMatter, text: str) -> tuple[str, ...]:
-    """List the links of a text and of its front matter; the id of an exported text is not one."""
+    """List the links in a text and its front matter, except an exported text's own id."""
     if not front.is_exported:
         return links_of(text)
     named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]

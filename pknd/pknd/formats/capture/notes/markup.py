@@ -1,4 +1,4 @@
-"""Title and fields of texts in Org, AsciiDoc and reStructuredText, by the syntax of each."""
+"""Parsing of the title and fields of texts in Org, AsciiDoc and reStructuredText."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
 def read_markup(syntax: str, text: str, front: FrontMatter) -> tuple[FrontMatter, str]:
-    """The fields of a text, added to those of its front matter, and its title by its syntax, else ""."""
+    """Add a text's Org, AsciiDoc or reST fields to its front matter. Also return its title, or ""."""
     read = _READERS.get(syntax)
     if read is None:
         return front, ""

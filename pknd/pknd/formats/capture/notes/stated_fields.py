@@ -1,7 +1,7 @@
-"""The meaning of a text's fields here, whatever program wrote them.
+"""Interpretation of front matter fields, whichever program wrote them.
 
-A value that means something else in that program is left out: `kind: book`, and `url: /posts/x/`, which is
-where Hugo puts the page. The user is told of what was meant for pkn and could not be read.
+Values that mean something else in that program are ignored, such as `kind: book` or Hugo's `url: /posts/x/`.
+The user is warned about values that were meant for pkn but are invalid.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _SHOWN_CHARS = 40
 
 @value_class
 class Stated:
-    """Meaning of the fields and tags of a text."""
+    """Metadata that a text's front matter and hashtags state, validated."""
 
     title: str | None
     kind: ItemKind
@@ -61,11 +61,11 @@ _NOTHING = Stated(
     readers=Readers(),
     warnings=(),
 )
-"""Most texts have neither fields nor tags."""
+"""Shared result for the many texts that have neither fields nor tags."""
 
 
 def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
-    """Read the fields of a text; `tags_in_text` are those that stand in it."""
+    """Interpret a text's front matter as metadata. `tags_in_text` are the hashtags in its body."""
     entries = front.entries
     if not (entries or tags_in_text or front.unread or front.unclosed or front.broken):
         return _NOTHING
@@ -93,7 +93,7 @@ def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
 
 
 def _texts(named: dict[str, list[Field]], names: Iterable[str]) -> Iterator[tuple[Field, str]]:
-    """Collect the texts in the fields of these names, in the order of the names."""
+    """Yield each string value of the fields with these names, in the order of the names."""
     for name in names:
         for entry in named.get(name, ()):
             for text in flat(entry.value):
@@ -163,7 +163,7 @@ def _aliases(named: dict[str, list[Field]]) -> tuple[str, ...]:
 
 
 def _broken(front: FrontMatter, named: dict[str, list[Field]]) -> Iterator[str]:
-    """Lines that are no valid fields; none of fields that mean nothing here, or where worse is told."""
+    """Yield warnings about invalid front matter, except for fields that pkn does not use."""
     if front.unread:
         return
     if front.unclosed:
@@ -189,7 +189,7 @@ def _twice(named: dict[str, list[Field]]) -> Iterator[str]:
 
 
 def with_stated(captured: Captured, said: Stated) -> Captured:
-    """Apply the fields of a captured text to it."""
+    """Apply the metadata from a text's front matter to its parsed content."""
     captured = narrowed(captured, said.readers)
     return replace(
         captured,
@@ -204,7 +204,7 @@ def with_stated(captured: Captured, said: Stated) -> Captured:
 
 
 def narrowed(captured: Captured, readers: Readers) -> Captured:
-    """Narrow a captured file to the audience that it names."""
+    """Apply the audience that a text sets, with its reason and warning, to its parsed content."""
     warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
     return replace(
         captured,

@@ -1,4 +1,4 @@
-"""The tags that fields state, in whatever form programs write lists of them."""
+"""Parsing of tags from front matter, in the list styles of various programs."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _ORG = re.compile(r":?[^\s:]+(?::[^\s:]+)*:")
 
 
 def tags_in(name: str, value: Value) -> Iterator[str]:
-    """The tags that a field states; none if it is about something else."""
+    """Yield the tags in a field such as `tags` or `categories`. Other fields have none."""
     name = joined(name).removeprefix("page")
     if name not in _LISTS and name not in _ONE:
         return
@@ -35,7 +35,7 @@ def tags_in(name: str, value: Value) -> Iterator[str]:
 
 
 def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
-    """The tags in `a, b`, `#a #b`, `[[a b]] c`, `:a:b:` or `a b`. With `is_one` several words are one tag."""
+    """Split `a, b`, `#a #b`, `[[a b]] c`, `:a:b:` or `a b` into tags. With `is_one`, not at spaces."""
     text = _LINKED.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")
@@ -51,7 +51,7 @@ def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
 
 
 def cleaned(tags: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Each tag once, whatever its case; and what could not be a tag, in words."""
+    """Normalize tags and drop duplicates, ignoring case. Also return an error for each invalid tag."""
     found: dict[str, str] = {}
     problems = []
     for tag in tags:

@@ -1,4 +1,4 @@
-"""Texts that are no Markdown: notes in plain text and other markup, web pages, and files of data or code."""
+"""Parsing of texts other than Markdown: plain text, other markup, HTML, data and code."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SCRIPT = "#!"
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:
-    """A plain text as a note, called by its own syntax, else by its first line, else by `stem`.
+    """Parse plain text or other markup as a note. Without a title of its own, it is titled `stem`.
 
     The content stays whole, since front matter may be a part of it.
     """
@@ -50,7 +50,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
 
 
 def capture_html(source: str, *, name: str) -> Captured:
-    """A web page; generators of sites put front matter before its source."""
+    """Parse an HTML file, including any front matter that a site generator put before it."""
     front = read_front_matter(source) if source.lstrip()[:1] in ("-", "+") else FrontMatter((), source)
     title, seen = title_and_text(front.body)
     if title is not None and is_placeholder(title):
@@ -61,7 +61,7 @@ def capture_html(source: str, *, name: str) -> Captured:
 
 
 def capture_data(text: str, media_type: str, *, name: str) -> Captured:
-    """Data or code, which may begin like front matter: only its readers are asked of it."""
+    """Parse a file of data or code. Of anything that looks like front matter, use only the audience."""
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
     if has_front_matter(head):
@@ -86,6 +86,6 @@ def _text(text: str, media_type: str, name: str) -> Captured:
 
 
 def _first_title(body: str) -> str:
-    """The first line of a plain text if it is short; of a line of signs, the next."""
+    """Return a plain text's first line as its title, or "" if that line is too long."""
     first = first_line(body, strip="#=")
     return plain_title(first) if len(first) <= _TITLE_CHARS else ""

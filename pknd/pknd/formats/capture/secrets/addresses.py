@@ -1,4 +1,4 @@
-"""Web addresses that would give something away if they were shared."""
+"""Detection of URLs that are unsafe to share: with a password or token, or on a private network."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _GRANTING = re.compile(
 
 
 def private_reason(url: str) -> str | None:
-    """Say why an address is shared only on request; None for an ordinary one."""
+    """Return the reason to keep a URL private, or None for an ordinary URL."""
     try:
         parts = urlsplit(url)
     except ValueError:
@@ -45,6 +45,6 @@ def private_reason(url: str) -> str | None:
 
 
 def _is_random(run: str) -> bool:
-    """Tell a key in base64 from words, and from the hexadecimal ids of commits and articles."""
+    """Tell whether a string looks like a base64 key, rather than words or a hexadecimal id."""
     capitals, small = sum(map(str.isupper, run)), sum(map(str.islower, run))
     return min(capitals, small, len(_CHANGE.findall(run))) * 5 >= len(run) and any(map(str.isdigit, run))

@@ -1,7 +1,7 @@
-"""Contents that are secret: keys, passwords, cookies, wallets, whatever their file is called.
+"""Detection of secrets by a file's content: keys, passwords, cookies and wallets.
 
-A note may write about keys and show one. A file is a secret where it holds hardly anything else: a key with
-fewer than `_PROSE_WORDS` words around it, or nothing but settings of which one is a password.
+A note may write about keys and show one. A file is secret only if it holds hardly anything else: a key with
+fewer than `_PROSE_WORDS` words around it, or only settings of which one is a password.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 
 HEAD_BYTES = 4096
 WHOLE_BYTES = 256 * 1024
-"""As much is read of files in the formats of programs, where a key may stand far below."""
+"""Bytes read of configuration files, where a key may be far from the start."""
 
 KEY = "a private key"
 PASSWORDS = "passwords"
@@ -43,7 +43,7 @@ _BINARY_STARTS = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 
 
 def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Say why a content is secret; `whole` reads more of it where that is needed."""
+    """Return the kind of secret in a file that begins with `head`, or None. `whole` reads more of it."""
     if head[:1] in _BINARY_STARTS:
         for pattern, reason in _BINARY:
             if pattern.match(head):
@@ -108,7 +108,7 @@ _MINISIGN = re.compile(r"untrusted comment: .*secret key")
 
 
 def _in_note(head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """A key with hardly a word around it, cookies, or nothing but a key, a token or recovery words."""
+    """Return the kind of secret in a text that is almost only a key, cookies, a token or a seed phrase."""
     text = _text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _text(whole())
@@ -138,7 +138,7 @@ def _key_alone(text: str) -> bool:
 
 
 _LEAST_KEY_CHARS = 16
-"""Less than any key has: an ellipsis in place of one shows where it would stand."""
+"""Minimum length of a real key. A shorter one is a placeholder, such as an ellipsis."""
 
 
 _WHOLE_KEY = re.compile(r"[A-Za-z0-9+/]{43}=")
@@ -150,7 +150,7 @@ _LONGEST_SEED = 400
 
 
 def _short_secret(text: str) -> str | None:
-    """A file that holds one key, one token, or the words of a wallet, and nothing else."""
+    """Return the kind of secret if a whole text is just one key, token or wallet seed phrase."""
     if _WHOLE_KEY.fullmatch(text) or _LONE_KEYS.fullmatch(text):
         return "a key"
     lines = text.splitlines()
@@ -166,7 +166,7 @@ def _short_secret(text: str) -> str | None:
 
 @cache
 def _seed() -> Mnemonic:
-    """BIP-39: its last word carries a checksum, which a list of other words seldom has."""
+    """Return the checker of BIP-39 seed phrases. Their checksum tells them from other word lists."""
     return Mnemonic("english")
 
 
@@ -191,7 +191,7 @@ _PASSWORD_COLUMN = frozenset(
 
 
 def _exported(first: str) -> bool:
-    """Whether a line is the header of exported passwords: columns of who and of a password."""
+    """Tell whether a line is the CSV header of a password export, with user and password columns."""
     for separator in (",", ";", "\t"):
         columns = {cell.strip(" \"'").lower() for cell in first.split(separator)}
         if len(columns) >= 3 and columns & _PASSWORD_COLUMN and columns & _WHO:
@@ -220,7 +220,7 @@ _JSON = (
     ),
     ((r'"kty"\s*:', r'"d"\s*:\s*"[\w-]{20,}"'), KEY),
 )
-"""Of each all patterns are found, whatever their order. None scans far: a file may be made to take long."""
+"""Patterns that must all match a JSON file, and the kind of secret then. None may scan far."""
 _JSON_PATTERNS = tuple(
     (tuple(re.compile(one, re.IGNORECASE) for one in patterns), reason) for patterns, reason in _JSON
 )
@@ -247,7 +247,7 @@ _LEAST_VALUE_CHARS = 4
 
 
 def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
-    """A file of nothing but settings, one of which is a password, a token or a key."""
+    """Return the kind of secret if a text is only settings, and one is a password, token or key."""
     if _NPM.search(text):
         return SETTINGS
     if re.match(r"(?:machine|default)\s", text.lstrip()) and re.search(r"\bpassword\s+\S", text):

@@ -1,4 +1,4 @@
-"""Files and folders that hold keys or passwords, told by their names and, renamed, by their contents."""
+"""Detection of files and folders that hold keys or passwords, by name or by content."""
 
 from __future__ import annotations
 
@@ -50,12 +50,12 @@ _ONEPASSWORD = (".agilekeychain", ".opvault")
 
 
 def secret_folder(name: str) -> str | None:
-    """Say why a folder is secret by its name."""
+    """Return the kind of secret that a folder's name implies, as `.ssh` does, or None."""
     return _FOLDERS.get(name) or (STORE if name.lower().endswith(_ONEPASSWORD) else None)
 
 
 def secret_by_entries(names: AbstractSet[str]) -> str | None:
-    """Say why a folder is secret by what lies in it: a store of `pass`, a browser's profile, pkn's home."""
+    """Return the kind of secret that a folder's entries imply, such as a browser profile, or None."""
     if ".gpg-id" in names:
         return STORE
     if "key4.db" in names or "cookies.sqlite" in names or {"Login Data", "Preferences"} <= names:
@@ -66,7 +66,7 @@ def secret_by_entries(names: AbstractSet[str]) -> str | None:
 
 
 def _by_name(name: str) -> str | None:
-    """Say why a file is secret by its name alone."""
+    """Return the kind of secret that a file's name implies, or None."""
     low = name.lower()
     if low in _NAMES:
         return _NAMES[low]
@@ -81,17 +81,17 @@ def _by_name(name: str) -> str | None:
 
 
 def secret_file(path: str, name: str) -> str | None:
-    """Say why a file is secret, by its name or its content; blocking. None also where it cannot be read."""
+    """Return the kind of secret in a file, by its name or content. None if unreadable too. Blocking."""
     return _by_name(name) or _by_content(path, name)
 
 
 def secret_copy(name: str, data: bytes) -> str | None:
-    """Say why a file that is stored already is secret."""
+    """Return the kind of secret in a file that is in memory, by its name or content, or None."""
     return _by_name(name) or secret_content(name, data[:HEAD_BYTES], lambda: data)
 
 
 def _by_content(path: str, name: str) -> str | None:
-    """Say why a file is secret by its content alone, of which mostly the beginning is read; blocking."""
+    """Return the kind of secret in a file, mostly by reading only its beginning. Blocking."""
     try:
         descriptor = system.open_descriptor(path)
     except OSError:

@@ -1,4 +1,4 @@
-"""Places in a text where `@` may begin a person's name."""
+"""Search for the `@` signs in a text that may begin a mention."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from itertools import islice
 from pknd.formats.capture.syntax.code import without_code
 
 MOST_SIGNS = 2_000
-"""Signs that are looked at in one text. A log or a chat's export has many thousands."""
+"""Limit on the `@` signs examined in one text. A log or a chat export has many thousands."""
 SPACELESS = "\u0e00-\u0eff\u3040-\u30ff\u3400-\u9fff\uac00-\ud7af"
-"""Scripts in which a name stands next to other words, or takes an ending."""
+"""Scripts that put no space after a name: Thai, Lao, Japanese, Chinese and Korean."""
 AT_SIGN = rf"@(?<![^\W_{SPACELESS}]@)(?<![\\@=+\[]@)(?<!\w[_-]@)(?=\w)"
-"""Pattern for a sign that is not escaped, and not in a mail address or a citation."""
+"""Pattern for an `@` that is not escaped, and not in an email address or a citation."""
 NAME_END = rf"(?<=\S)(?![^\W_{SPACELESS}]|[-_./@]\w)"
-"""A name ends before neither `bel` of `@Annabel`, nor `/ui` of the package `@anna/ui`."""
+"""Pattern for the end of a name. It rules out `@Anna` in `@Annabel` and in the package `@anna/ui`."""
 _SIGN = re.compile(AT_SIGN)
 _ADDRESS = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>]*")
 _NUMBERED = re.compile(r"\0(\d+)\0")
 
 
 def at_signs(text: str) -> list[int]:
-    """List the offsets of such signs outside code and addresses."""
+    """List the offsets of the `@` signs that may begin a mention, outside code and URLs."""
     places = [found.start() for found in islice(_SIGN.finditer(text), MOST_SIGNS)]
     if not places:
         return []

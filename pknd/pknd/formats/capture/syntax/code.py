@@ -23,9 +23,9 @@ _ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|==
 
 
 def without_code(body: str, span: str = "") -> str:
-    """Remove code: fenced, in backticks, indented, and in elements of HTML, org and site generators.
+    """Remove all code from a text: fenced, inline, indented, and in HTML, Org or template elements.
 
-    `span` is put in the place of code in backticks, so that what stands before and after it stays apart.
+    Inline code is replaced by `span`, so that the words around it stay apart.
     """
     # Signs are looked for first: most texts have none, and expressions try every character.
     if "```" in body or "~~~" in body:
@@ -41,7 +41,7 @@ def without_code(body: str, span: str = "") -> str:
 
 
 def _without(body: str, begin: re.Pattern[str], end: re.Pattern[str]) -> str:
-    """Remove the parts from `begin` to `end`; a part without an end stays."""
+    """Remove each part from a match of `begin` to one of `end`. A part without an end stays."""
     kept, at = [], 0
     while (opening := begin.search(body, at)) and (closing := end.search(body, opening.end())):
         kept.append(body[at : opening.start()])
@@ -65,7 +65,7 @@ def _without_fenced(body: str) -> str:
 
 
 def _without_spans(body: str, span: str) -> str:
-    """Replace `code` in lines: from a run of backticks to the next of the same length, in one paragraph."""
+    """Replace each inline code span, between equal runs of backticks in one paragraph, by `span`."""
     runs = [(match.start(), match.end()) for match in _BACKTICKS.finditer(body)]
     after: dict[int, int] = {}
     closing: list[int | None] = [None] * len(runs)
@@ -85,7 +85,7 @@ def _without_spans(body: str, span: str) -> str:
 
 
 def _without_indented(body: str) -> str:
-    """Remove indented code. It follows a blank line, and is in no list."""
+    """Remove indented code blocks, which follow a blank line outside a list."""
     kept = []
     blank, listed, code = True, False, False
     for line in body.split("\n"):

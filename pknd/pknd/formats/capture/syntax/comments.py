@@ -39,13 +39,13 @@ _LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
 # "100%%" and "%d%%" are percent signs of format strings.
 _AMOUNT = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
 _MOST_READINGS = 8
-"""Bounds the search for the ends of comments, since texts of peers are scanned too."""
+"""Work limit for finding the ends of comments, in passes over the text. Peers' texts are scanned too."""
 _NEAR_CHARS = 80
-"""Longer than a margin or an amount. It keeps the time for a very long line linear."""
+"""How far to look back in a line. The limit keeps the time for a very long line linear."""
 
 
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
-    """Find the comments, each with the space or the line that would be left over without it."""
+    """Find the start and end offsets of hidden comments, including the whitespace to remove with them."""
     # A single character is found many times faster than two.
     is_marked = ("%" in text and "%%" in text) or ("<" in text and "<!--" in text)
     if not is_marked or media_type not in (MARKDOWN, HTML):
@@ -63,7 +63,7 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
 
 
 def without_comments(text: str, media_type: str | None = MARKDOWN) -> str:
-    """Return a text as other people get it."""
+    """Return a text without its hidden comments, as other people get it."""
     return without_spans(text, comment_spans(text, media_type))
 
 
@@ -75,7 +75,7 @@ def without_spans(text: str, spans: Sequence[Span]) -> str:
 
 
 def comments_in(text: str, media_type: str | None = MARKDOWN) -> tuple[str, ...]:
-    """List the comments with their marks."""
+    """List a text's hidden comments, including their `%%` or `<!--` delimiters."""
     return tuple(text[begin:end].strip() for begin, end in comment_spans(text, media_type))
 
 
@@ -90,7 +90,7 @@ def _with_space(text: str, begin: int, end: int, least: int) -> Span:
 
 
 class _Scanner:
-    """One pass over Markdown. Of code and a comment, the one that begins first contains the other."""
+    """Scanner that finds hidden comments in Markdown in one pass, skipping those inside code."""
 
     def __init__(self, text: str) -> None:
         self._text = text
@@ -145,7 +145,7 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the next `%%` outside code; in a text that is made to be slow, the next of all."""
+        """Find the next `%%` outside code before `limit`. Once the work limit is reached, code counts too."""
         while self._budget > 0:
             token = _TOKEN.search(self._text, at, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - at)
@@ -165,7 +165,7 @@ class _Scanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Find the end of the code that a token begins, or of the token if it begins none."""
+        """Return the end offset of the code that a token opens, or of the token if it opens none."""
         at = token.end()
         if token["fence"]:
             return self._fence_end(token)
@@ -194,7 +194,7 @@ class _Scanner:
         return len(self._text) if end is None else end.end()
 
     def _indented_end(self, token: re.Match[str]) -> int:
-        """Indented code follows a blank line or a heading, four columns deeper than the text above."""
+        """Return the end offset of an indented code block, or of the token if it opens none."""
         text, above, least = self._text, token.start(), 4
         while above and text[above - 1].isspace():
             above -= 1
@@ -218,7 +218,7 @@ class _Scanner:
         return not before.strip(" \t>\ufeff")
 
     def _next(self, pattern: str, at: int) -> int:
-        """Find the next match, or the end of the text. Each pattern reads the text only once."""
+        """Return the offset of a pattern's next match, or the text's end. Matches are cached."""
         places = self._all(pattern)
         number = bisect_left(places, at)
         return places[number] if number < len(places) else len(self._text)

@@ -1,8 +1,8 @@
-"""Text files in other encodings than UTF-8.
+"""Decoding of text files that are not UTF-8.
 
-A mark, a declaration or the form of UTF-16 tells an encoding for certain. Otherwise chardet weighs the code
-pages that people's notes are in. Short notes mislead it, so its candidates are tried: in a wrong code page
-signs and letters of another script stand within words.
+A byte order mark, a declaration or the zero bytes of UTF-16 settle the encoding. Otherwise chardet suggests
+code pages. Short notes mislead it, so each candidate is also scored by the odd characters that it puts inside
+words.
 """
 
 from __future__ import annotations
@@ -76,9 +76,9 @@ _ALPHABETS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 
 def decode_html(data: bytes, charset: str | None) -> str:
-    """Decode a page or feed from a web server, which may name its encoding, and may be wrong; blocking.
+    """Decode a web page or feed. `charset` is the server's claim, which may be wrong. Blocking.
 
-    What cannot be decoded becomes a replacement character.
+    Invalid bytes become replacement characters.
     """
     # Many servers say Latin-1 of everything, and no other encoding gives valid UTF-8 by chance.
     for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
@@ -94,7 +94,7 @@ def decode_html(data: bytes, charset: str | None) -> str:
 
 
 def _text_codec(name: str) -> str | None:
-    """Find the codec that browsers take for a name; None if it is no encoding of texts."""
+    """Find the codec that browsers use for an encoding name. None if it is not a text encoding."""
     try:
         codec = codecs.lookup(name).name
     except (LookupError, ValueError):
@@ -103,8 +103,7 @@ def _text_codec(name: str) -> str | None:
 
 
 def decode_other(data: bytes) -> tuple[str, str] | None:
-    """Decode a text that is not UTF-8, and describe the conversion for the user; None if it is not text or
-    its encoding is unclear."""
+    """Decode text that is not UTF-8, and return it with a notice for the user. None if that fails."""
     for mark, codec in _MARKS:
         if data.startswith(mark):
             return data[len(mark) :].decode(codec, errors="replace"), "converted from UTF-16 to UTF-8"
@@ -138,7 +137,7 @@ def _without_zeros(data: bytes) -> tuple[str, str] | None:
 
 
 def _without_mark(data: bytes) -> tuple[str, str] | None:
-    """Decode UTF-16 without a byte order mark; every character must be one that people write."""
+    """Decode UTF-16 without a byte order mark. Return None unless the result is plausible text."""
     head = data[:_CHECKED_BYTES]
     # The high bytes of spaces, line ends and Latin letters are zero.
     even, odd = head[::2].count(0), head[1::2].count(0)
@@ -156,7 +155,7 @@ def _without_mark(data: bytes) -> tuple[str, str] | None:
 
 
 def _declared(data: bytes) -> tuple[str, str] | None:
-    """Decode a page in XML or HTML by the encoding that it declares; it declares UTF-8 then."""
+    """Decode XML or HTML by the encoding that it declares, and change that declaration to UTF-8."""
     match = _DECLARED.search(data[:_DECLARED_BYTES]) if data.lstrip()[:1] == b"<" else None
     if match is None:
         return None
@@ -172,7 +171,7 @@ def _declared(data: bytes) -> tuple[str, str] | None:
 
 
 def _with_stray_bytes(data: bytes) -> tuple[str, str] | None:
-    """Decode UTF-8 in which single bytes are broken or from Windows-1252."""
+    """Decode text that is UTF-8 except for a few broken or Windows-1252 bytes."""
     text = data.decode("utf-8", errors="surrogateescape")
     strays = _STRAY.findall(text)
     good = [char for char in set(text) if char > "\x7f" and not _STRAY.match(char)]
@@ -213,7 +212,7 @@ def _weighed(data: bytes) -> str | None:
 
 
 def _oddity(text: str) -> float:
-    """Measure the share of characters beyond ASCII in places where nobody writes them."""
+    """Return the fraction of a text's non-ASCII characters that look like decoding errors."""
     odd = seen = 0
     before = " "
     for at, char in enumerate(text):
@@ -239,5 +238,5 @@ def _oddity(text: str) -> float:
 
 
 def _script(char: str) -> int:
-    """Number the alphabet of a letter; East Asian scripts may stand beside all others."""
+    """Return a number for a letter's alphabet, such as Latin or Greek; -1 for all later scripts."""
     return next((number for number, end in enumerate(_ALPHABETS) if char < end), -1)

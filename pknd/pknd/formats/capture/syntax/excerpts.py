@@ -1,4 +1,4 @@
-"""Beginnings of texts: the excerpt of an item, and fields cut to their limit."""
+"""Excerpts of texts, and truncation of fields to their size limit."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pknd.formats.capture.syntax.marks import plain_prose
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_CHARS = (1024, 8192)
-"""The second is for texts that begin with badges or long addresses."""
+"""Characters read for an excerpt. The second try is for texts that begin with badges or long URLs."""
 _MARK_CHARS = 100
 _BRACKETED = re.compile(r"\[([^\[\]]+)\]")
 _DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
@@ -18,7 +18,7 @@ _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(
 
 
 def markdown_excerpt(text: str, title: str) -> str:
-    """Make the excerpt of a Markdown text, without its marks."""
+    """Make a plain-text excerpt from the beginning of a Markdown text."""
     # The first paragraphs are mostly enough, unless code or an element goes on behind them.
     first = text[: max(text.find("\n\n", EXCERPT_CHARS + len(title) + _MARK_CHARS, _READ_CHARS[0]), 0)]
     if not any(mark in first for mark in ("```", "~~~", "<", "…")):
@@ -39,14 +39,14 @@ def markdown_excerpt(text: str, title: str) -> str:
 
 
 def shown_excerpt(excerpt: str, media_type: str | None) -> str:
-    """Remove marks from the excerpt of a record, if it has some: earlier programs signed them."""
+    """Strip the Markdown syntax that earlier releases left in a record's excerpt."""
     if media_type != MARKDOWN or _RAW.search(excerpt) is None:
         return excerpt
     return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())
 
 
 def excerpt_of(text: str, title: str) -> str:
-    """The first lines of a text in one, without a heading that repeats the title."""
+    """Join a text's first lines into a short excerpt, skipping a heading that repeats the title."""
     lines: list[str] = []
     length = 0
     for line in text.splitlines():
@@ -65,7 +65,7 @@ def excerpt_of(text: str, title: str) -> str:
 
 
 def clipped(text: str, most_bytes: int) -> str:
-    """`text` without NUL, cut to at most `most_bytes` of UTF-8 at a character's end."""
+    """Truncate a text to `most_bytes` of UTF-8 without splitting a character, and remove NULs."""
     encoded = text.replace("\0", "").encode("utf-8", errors="replace")
     if len(encoded) <= most_bytes:
         return encoded.decode("utf-8")

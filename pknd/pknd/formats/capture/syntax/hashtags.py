@@ -25,7 +25,7 @@ _NUMBER = re.compile(r"[\d/_-]+")
 
 
 def hashtags(body: str) -> list[str]:
-    """List the tags of a Markdown text in order, without those in code, addresses, colours and numbers."""
+    """List the hashtags of a Markdown text in order, ignoring code, URLs, colours and numbers."""
     if _ANY.search(body) is None:
         return []
     body = without_code(body, span="`")

@@ -1,4 +1,4 @@
-"""The title that a Markdown text gives itself: its top heading, if that is the first thing in it."""
+"""Extraction of a Markdown text's title from the top-level heading that it begins with."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 
 
 def heading_of(body: str) -> str:
-    """A text's title as its first heading says it, without markup; empty where the text begins otherwise."""
+    """Return the top-level heading that a text begins with, as plain text, or else ""."""
     begin = body[:_LOOKED_AT_CHARS]
     at = 0
     while at < len(begin):
@@ -47,14 +47,14 @@ def heading_of(body: str) -> str:
 
 
 def plain_title(text: str) -> str:
-    """One line of Markdown as it is read: no marks, and none of a closing `#`. `C#` keeps its own."""
+    """Strip the Markdown syntax from a title. Return "" for a template placeholder."""
     text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
     text = plain_inline(text[:_LOOKED_AT_CHARS])
     return "" if is_placeholder(text) else " ".join(text.split())
 
 
 def is_placeholder(text: str) -> bool:
-    """Whether a title is a template's, as `{{title}}` or `<% tp.file.title %>`."""
+    """Tell whether a text is an unfilled template, such as `{{title}}` or `<% tp.file.title %>`."""
     if "{" not in text and "<%" not in text:
         return False
     holes = [match[1] or "title" for match in _PLACEHOLDER.finditer(text)]

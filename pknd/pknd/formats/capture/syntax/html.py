@@ -1,10 +1,9 @@
-"""Web pages that were saved as files: their title, and the text that a reader sees.
+"""Extraction of the title and the visible text from HTML.
 
-The sketch of a page is made from its source (SPEC, Text); lists and the local index use the visible text.
+A record's sketch is made from the source (SPEC, Text). Lists and the local index use the visible text.
 
-Pages come from others, and Python's html.parser takes quadratic time for broken ones. These expressions never
-look at a character twice. What opens and does not end hides the rest of a page, as in a browser
-(HTML, 13.2.5).
+The HTML is untrusted, and Python's html.parser takes quadratic time on broken input. These regular
+expressions take linear time. An unclosed element hides the rest, as in a browser (HTML, 13.2.5).
 """
 
 from __future__ import annotations
@@ -41,33 +40,30 @@ _SPACES = re.compile(r"[^\S\n]+")
 
 
 def visible_text(source: str) -> str:
-    """The title and the text of a page, a line for each block.
-
-    Scripts, styles, templates, comments and the head apart from the title are left out.
-    """
+    """Return the title and the visible text of an HTML document, with a line for each block."""
     title, text = _read(source)
     return "\n".join(part for part in (title, text) if part)
 
 
 def body_text(source: str) -> str:
-    """Return the visible text of a page without its title."""
+    """Return the visible text of an HTML document, without its title."""
     return _read(source)[1]
 
 
 def seen_text(source: str, media_type: str) -> str:
-    """Return the text that a reader sees, which is also the text that is searched."""
+    """Return the visible text of HTML, and any other text unchanged. This is what search indexes."""
     return visible_text(source) if media_type.partition(";")[0].strip() == "text/html" else source
 
 
 def title_and_text(source: str) -> tuple[str | None, str]:
-    """A page's title, None where it has none, and the beginning of its visible text."""
+    """Return an HTML document's title, if it has one, and the beginning of its visible text."""
     title, text = _read(source[:_READ_CHARS])
     return title or None, text
 
 
 def _read(source: str) -> tuple[str, str]:
     seen = _UNSEEN.sub("", source)
-    # The title of a drawing is a hint on it, not the page's.
+    # The title of a drawing is a tooltip, not the document's.
     title = _TITLE.search(seen.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.
     text = _INLINE.sub("", _TITLE.sub("", seen).replace("\n", " "))

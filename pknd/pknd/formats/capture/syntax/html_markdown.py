@@ -1,4 +1,4 @@
-"""Markdown made of the HTML in exports and feeds."""
+"""Conversion of the HTML in exports and feeds to Markdown."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.html import visible_text
 
 _MOST_LEVELS = 60
-"""Elements that lie deeper are read as plain text."""
+"""Limit on nesting. Deeper elements are read as plain text."""
 _BLOCKS = frozenset(
     {
         *("en-note", "html", "body", "div", "p", "section", "article", "header", "footer", "main", "aside"),
@@ -35,7 +35,7 @@ _SPECIAL = re.compile(
 _ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
 _BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
 _MOST_SPAN = 32
-"""Columns in which merged cells count."""
+"""Limit on the table columns in which merged cells are tracked."""
 CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Characters that lxml reads, but refuses to put into an element."""
 _SIGNS = "`*<[_"
@@ -45,9 +45,9 @@ _CHECKED, _UNCHECKED = "[x] ", "[ ] "
 _BREAK = "  \n"
 
 Element = Any
-"""lxml has no types of its own."""
+"""An lxml element. lxml has no type annotations."""
 Replace = Callable[[Element], str | None]
-"""Text in place of an element that only its program knows; None for an ordinary element."""
+"""Hook that converts a program's own element to Markdown, and returns None for ordinary ones."""
 
 
 class _Sort(Enum):
@@ -63,7 +63,7 @@ class _Block:
 
 
 def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert well-formed HTML. Its document type is ignored, with all entities that it declares."""
+    """Convert XHTML to Markdown. Its doctype is ignored, with all entities that it declares."""
     from html.entities import html5
 
     from lxml import etree
@@ -79,7 +79,7 @@ def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
 
 
 def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert HTML as browsers read it."""
+    """Convert HTML to Markdown, tolerating errors as browsers do."""
     root = parsed_html(source)
     return visible_text(source) if root is None else markdown_of_element(root, replace)
 
@@ -87,18 +87,20 @@ def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
 def markdown_of_element(
     element: Element, replace: Replace = lambda _: None, *, is_foreign: bool = False
 ) -> str:
-    """Convert a part of a parsed page. A list that the user typed by hand stays one; in a foreign text no
-    character becomes markup."""
+    """Convert a parsed HTML element to Markdown.
+
+    With `is_foreign`, all text is escaped. Otherwise a list that the user typed as text becomes a real one.
+    """
     return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 
 
 def literal(text: str | None) -> str:
-    """Escape every character that may mean something within a line of Markdown."""
+    """Escape every character that has a meaning in inline Markdown."""
     return _ANY_MARK.sub(r"\\\g<0>", _SPACES.sub(" ", text or ""))
 
 
 def parsed_html(source: str) -> Element | None:
-    """Parse a page; None if it has no element, or countless ones within each other."""
+    """Parse HTML into an lxml tree. Return None if it is empty or nested too deeply."""
     from lxml import etree
 
     if not source.strip():
@@ -109,7 +111,7 @@ def parsed_html(source: str) -> Element | None:
 
 
 def _is_cut(parser: Element) -> bool:
-    """Whether the parser has left out what lies too deep."""
+    """Tell whether the parser dropped elements that were nested too deeply."""
     return any("depth" in one.message for one in parser.error_log)
 
 
@@ -120,7 +122,7 @@ class _Converter:
         self._replace = replace
 
     def blocks(self, element: Element, level: int, sort: _Sort = _Sort.PARAGRAPH) -> list[_Block]:
-        """Convert the children of an element."""
+        """Convert the children of an element into Markdown blocks."""
         if level > _MOST_LEVELS:
             return [_Block(self._text("".join(element.itertext())), sort)]
         found: list[_Block] = []
@@ -255,7 +257,7 @@ class _Converter:
 
 
 def _list_entries(element: Element) -> Iterator[Element]:
-    """List the entries of a list. Text and inline elements that stand between them become entries too."""
+    """Yield the items of an HTML list. Loose text and inline elements between them become items too."""
     loose = element.makeelement("li")
     loose.text = CONTROLS.sub(" ", element.text or "")
     for child in [*element, None]:
@@ -273,7 +275,7 @@ def _list_entries(element: Element) -> Iterator[Element]:
 
 
 def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
-    """Put cells in their columns. Markdown has no merged cells, so the places that one covers stay empty."""
+    """Lay out a table's cells in columns. Positions that a merged cell covers stay empty."""
     covered_until: dict[int, int] = {}
     for number, row in enumerate(rows):
         line: list[Element | None] = []
@@ -292,7 +294,7 @@ def _number(element: Element, attribute: str) -> int:
 
 
 def _run(parts: Iterable[str]) -> str:
-    """Join the parts of a line so that `!` and a link make no picture, and two code spans stay two."""
+    """Join inline Markdown parts without creating new syntax, such as `!` before a link."""
     found: list[str] = []
     for part in filter(None, parts):
         meeting = found[-1][-1] + part[0] if found else ""
@@ -303,7 +305,7 @@ def _run(parts: Iterable[str]) -> str:
 
 
 def _name(element: Element) -> str:
-    """The name of an element; empty for comments and the like."""
+    """Return an element's tag name in lower case, or "" for comments and the like."""
     tag = element.tag
     return tag.rpartition("}")[2].lower() if isinstance(tag, str) else ""
 
@@ -313,7 +315,7 @@ def _style(element: Element) -> str:
 
 
 def _text(text: str | None) -> str:
-    """Text of a page, in which no sign means anything to Markdown."""
+    """Collapse whitespace in HTML text, and escape characters that would become Markdown syntax."""
     if not text:
         return ""
     plain = _SPACES.sub(" ", text)
@@ -330,13 +332,13 @@ def _tidy(text: str) -> str:
 
 
 def link_target(href: str) -> str:
-    """Write an address as the target of a link."""
+    """Escape a URL for use as the target of a Markdown link."""
     href = re.sub(r"[<>\r\n]", lambda sign: f"%{ord(sign[0]):02X}", href.strip())
     return f"<{href}>" if re.search(r"[\s()]", href) else href
 
 
 def _around(text: str, begin: str, end: str) -> str:
-    """Put marks around a text, within the spaces at its ends."""
+    """Wrap a text in `begin` and `end`, keeping leading and trailing spaces outside."""
     bare = text.strip()
     if not bare:
         return text
@@ -345,7 +347,7 @@ def _around(text: str, begin: str, end: str) -> str:
 
 
 def _code(element: Element) -> str:
-    """The lines of a program; editors have a `div` for each."""
+    """Return the text of a code block, whose lines may be `div` elements or end in `br`."""
     lines = [child for child in element if _name(child) == "div"]
     if lines:
         return "\n".join("".join(line.itertext()).rstrip("\n") for line in lines)
@@ -366,7 +368,7 @@ def _indented(text: str, indent: str) -> str:
 
 
 def _joined(blocks: Sequence[_Block]) -> str:
-    """Join blocks: lines and entries of lists stay together, all else is parted by a blank line."""
+    """Join Markdown blocks with blank lines, except between consecutive lines or list items."""
     parts: list[str] = []
     before: _Block | None = None
     for block in blocks:

@@ -1,8 +1,7 @@
-"""Links of a text, as their authors wrote them.
+"""Extraction of the links in a text: Markdown, HTML, wiki links, Org, and site generators' tags.
 
-Programs write links in many forms: Markdown and HTML, wiki names, org, templates of site generators. Each
-link is returned as written: an href, a `pkn:` id, or `[[…]]` with all that is between the brackets. The file
-or item that it means is found later.
+Each link is returned as written: an href, a `pkn:` id, or `[[…]]` with its brackets. The file or item that it
+means is found later.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from pkn_protocol.control.references import ITEM_LINK
 from pknd.formats.capture.syntax.code import without_code
 
 _MOST_CHARS = 1000
-"""Of a target; longer than any path that people write."""
+"""Limit on a link's target, longer than any path that people write."""
 # The target of [shown](target "title"): brackets in it are paired.
 _INLINE = re.compile(
     rf"\]\(\s*+(?:<([^<>\n]{{1,{_MOST_CHARS}}}+)>"
@@ -55,7 +54,7 @@ _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 _SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
 _MARK = "\ue000"
-"""Around the number of a link, in place of its target; a character of private use."""
+"""Private-use character that delimits a link's number while the number stands in for its target."""
 _MARKED = re.compile(f"{_MARK}(\\d+){_MARK}")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _FIELDS_CHARS = 64 * 1024
@@ -78,7 +77,7 @@ class LinkForm(Enum):
 
 
 class FoundLink(NamedTuple):
-    """A link from `at` on. Its `target`, as `links_of` returns it, is written from `begin` to `end`."""
+    """Link that starts at the offset `at` in a text. Its `target` spans the offsets `begin` to `end`."""
 
     at: int
     target: str
@@ -88,9 +87,9 @@ class FoundLink(NamedTuple):
 
 
 def links_of(body: str) -> tuple[str, ...]:
-    """List the targets of a text's links in the order of their first mention, without those in code.
+    """List the distinct targets of a text's links in order, except those in code.
 
-    Files that the fields at its beginning name are included.
+    Files that its front matter names are included.
     """
     named: list[str] = []
     if body.lstrip()[:3] in ("---", "+++") and (fields := _FIELDS.match(body[:_FIELDS_CHARS])):
@@ -111,7 +110,7 @@ def _links_of(body: str) -> tuple[str, ...]:
 
 
 def found_links(body: str) -> list[FoundLink]:
-    """Find the links of a text with their places, in order; none in code, and none within another one."""
+    """Find the links of a text with their offsets, in order. Skip those in code or in another link."""
     if not _may_link(body):
         return []
     found: list[FoundLink] = []
@@ -129,7 +128,7 @@ def found_links(body: str) -> list[FoundLink]:
 
 
 def with_plain_destinations(body: str) -> str:
-    """Rewrite the links that CommonMark does not read: templates, paths with spaces, sizes of pictures."""
+    """Rewrite links that CommonMark cannot parse: templates, paths with spaces, and picture sizes."""
     parts, at = [], 0
     for link in found_links(body):
         target = _destination(link.target)
@@ -144,7 +143,7 @@ def with_plain_destinations(body: str) -> str:
 
 
 def _destination(target: str) -> str:
-    """Return the path that a template writes; any other target as it is."""
+    """Extract the path from a template tag such as `{% link a.md %}`. Other targets are unchanged."""
     if not target.startswith(_TEMPLATES):
         return target
     target = _SITE_ROOT.sub("", target)

@@ -1,7 +1,6 @@
-"""Removal of Markdown's marks, for titles, excerpts and passages. Code stays as it was written.
+"""Stripping of Markdown syntax for titles, excerpts and passages. Code stays as written.
 
-Short expressions clean a few hundred characters, which may be cut out of a text anywhere. A parser would
-have to read the whole text.
+It uses regular expressions, since the input may be any fragment of a text. A parser would need all of it.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from html import unescape
 from typing import TypeAlias
 
 _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
-"""A mark without which the pattern need not be tried, the pattern, and what stays of a match."""
+"""Rewrite rule: a substring that must be present, a pattern, and its replacement."""
 
 _TARGET = r"\((?>[^()\n]++|\([^()\n]*+\))*+(?:\)|\Z)"
 _WORDS = r"((?>[^\[\]]++|\[[^\[\]]*+\])*+)"
@@ -56,7 +55,7 @@ _INLINE: Sequence[_Rule] = (
     ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
 _ANY_MARK = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
-"""Each rule needs one of these. Most titles and passages have none."""
+"""Quick test for any Markdown syntax. Most titles and passages have none."""
 _LITERAL = re.compile(
     r"^[ \t>]*+(?P<fence>`{3,}+|~{3,}+)[^\n`]*\n(?P<block>(?s:.*?))^[ \t>]*+(?P=fence)[ \t\r]*$"
     r"|\\(?P<escaped>[!-/:-@\[-`{}~])"
@@ -66,23 +65,23 @@ _LITERAL = re.compile(
 )
 _LITERAL_MARKS = ("`", "~~~", "\\", "<code>", "&")
 _HOLE = "\0"
-"""Around the number of a literal, while marks are removed."""
+"""Delimiter of the numbered placeholder that protects code while syntax is stripped."""
 _HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
 _TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
 
 
 def plain_inline(text: str) -> str:
-    """Remove marks and pictures from one line."""
+    """Strip inline Markdown syntax and pictures from one line."""
     return _plain(text, (*_PICTURES, *_INLINE))
 
 
 def plain_markdown(text: str) -> str:
-    """Remove the marks of lines and within them. Descriptions of pictures stay, since queries find them."""
+    """Strip block and inline Markdown syntax. Keep pictures' alt text, since searches match it."""
     return _plain(text, (*_BLOCKS, *_INLINE))
 
 
 def plain_prose(text: str) -> str:
-    """Remove marks, pictures and the bars of tables."""
+    """Strip Markdown syntax, pictures and table borders."""
     return _plain(text, (*_BLOCKS, *_PICTURES, *_INLINE, ("|", _TABLE_ROW, _cells)))
 
 

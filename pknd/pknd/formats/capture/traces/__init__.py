@@ -1,1 +1,1 @@
-"""Removal of the place, time and device that cameras write into pictures and films."""
+"""Removal of camera metadata ("traces") from pictures and videos: location, time and device."""

@@ -1,7 +1,6 @@
-"""HEIC, AVIF and JPEG XL pictures and films (MP4, MOV): files made of boxes.
+"""Removal of metadata from files made of ISO boxes: HEIC, AVIF, JPEG XL, MP4 and MOV.
 
-Boxes that tell the place and the camera are blanked and keep their length: a film refers to its frames by
-their place in the file.
+Boxes are overwritten with zeros and keep their length, since a video refers to its frames by offset.
 """
 
 from __future__ import annotations
@@ -21,15 +20,15 @@ _NO_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
 """An Exif item with no entries."""
 _RAW = b"crx "
 _MOTION = b"mpvd"
-"""The film of a motion photo, which has a place of its own."""
+"""Box with the video of a motion photo, which has its own GPS location."""
 _JPEG_XL = b"JXL "
 _JPEG_XL_TOLD = frozenset({b"Exif", b"xml ", b"jumb", b"brob", b"jbrd"})
 _MOST_CHUNKS = 16_384
-"""Of a track; cameras write one or two a second."""
+"""Limit on the chunks of a track. Cameras write one or two a second."""
 
 
 class Box(NamedTuple):
-    """`at` is the place of its header, `begin` that of its content."""
+    """One box of an MP4-like file. `at` is the offset of its header, and `begin` that of its content."""
 
     kind: bytes
     at: int
@@ -42,7 +41,7 @@ def is_boxes(head: bytes) -> bool:
 
 
 def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
-    """List the boxes of a part of a file."""
+    """Yield the boxes between two offsets of a file."""
     at = begin
     for _ in range(_MOST_BOXES):
         # QuickTime ends a list with four zeros.
@@ -67,7 +66,7 @@ def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
 
 
 def box_changes(read: Read, size: int) -> list[Change]:
-    """Blank what a picture or a film of boxes says about place and device."""
+    """List the changes that blank the location and device in an MP4-like video or picture."""
     if read(8, 4) == _RAW:
         raise BadFormat
     if read(4, 4) == _JPEG_XL:
@@ -105,7 +104,7 @@ def _of_film(read: Read, parent: Box) -> Iterator[Change]:
 
 
 def _inner(read: Read, box: Box, *path: bytes) -> Box | None:
-    """Find a box by the kinds of those that it lies in, and its own."""
+    """Find a nested box by its path of box types."""
     found: Box | None = box
     for kind in path:
         if found is None:
@@ -115,13 +114,13 @@ def _inner(read: Read, box: Box, *path: bytes) -> Box | None:
 
 
 def _is_telemetry(read: Read, track: Box) -> bool:
-    """Tell whether a track has measurements of the camera. Action cameras write their way into one."""
+    """Tell whether a track holds sensor data, such as an action camera's GPS route."""
     handler = _inner(read, track, b"mdia", b"hdlr")
     return handler is not None and read(handler.begin + 8, 4) == b"meta"
 
 
 def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
-    """List where the data of a track lies: first byte, end."""
+    """Yield the start and end offset of each data chunk of a track."""
     table = _inner(read, track, b"mdia", b"minf", b"stbl")
     if table is None or table.end - table.begin > _MOST_META_BYTES:
         raise BadFormat
@@ -149,12 +148,12 @@ def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
 
 
 def _blank(box: Box) -> tuple[Change, Change]:
-    """Make a box one that readers pass over."""
+    """Return the changes that turn a box into a zeroed `free` box, which players ignore."""
     return Change(box.at + 4, box.at + 8, b"free"), blanked(box.begin, box.end)
 
 
 def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
-    """Blank the items of a picture that are Exif or XMP, and all that a camera says of a film."""
+    """Yield the changes that blank a `meta` box's Exif and XMP items, or all of it if it has no items."""
     if meta.end - meta.begin > _MOST_META_BYTES:
         raise BadFormat
     found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
@@ -169,7 +168,7 @@ def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
 
 
 def _told_items(read: Read, info: Box) -> dict[int, bytes]:
-    """List the items with metadata, each with what an empty one of its kind begins with."""
+    """Map the id of each Exif or XMP item to the bytes that an empty one begins with."""
     told = {}
     count_bytes = 2 if read(info.begin, 1) == b"\0" else 4
     for box in boxes(read, info.begin + 4 + count_bytes, info.end):
@@ -185,7 +184,7 @@ def _told_items(read: Read, info: Box) -> dict[int, bytes]:
 
 
 def _extents(read: Read, places: Box, data: int) -> Iterator[tuple[int, int, int]]:
-    """List where items lie: number, first byte, end. `data`: where the box begins that may hold some."""
+    """Yield id, start and end of each item in an `iloc` box. `data` is the offset of the `idat` box."""
     table = _Table(read(places.begin, places.end - places.begin))
     version = table.number(4) >> 24
     sizes = table.number(2)
@@ -205,7 +204,7 @@ def _extents(read: Read, places: Box, data: int) -> Iterator[tuple[int, int, int
 
 
 class _Table:
-    """Numbers of given sizes, one after the other."""
+    """Sequential reader of big-endian integers from bytes."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data

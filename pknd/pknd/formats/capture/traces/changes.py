@@ -1,4 +1,4 @@
-"""Files that are shared with parts left out or blanked, read piece by piece from where they lie."""
+"""Byte-level changes to a file, applied while it is read so that the original stays untouched."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 Read = Callable[[int, int], bytes]
-"""Reads so many bytes from a place on, fewer at the end."""
+"""Function `read(offset, count)`, which returns fewer bytes at the end of the file."""
 Piece = tuple[int, int] | bytes | int
-"""A part of the file from its first byte to before its last, other bytes, or so many zeros."""
+"""Part of a changed file: a range of the original, literal bytes, or a count of zero bytes."""
 
 
 class BadFormat(Exception):
-    """Bytes that are not what their beginning says."""
+    """Error for a file that does not follow the format that its signature announces."""
 
 
 class Change(NamedTuple):
-    """A part of a file, and what stands for it: some bytes, then zeros."""
+    """Replacement of the byte range `begin:end` by the bytes `instead` and then `zeros` zero bytes."""
 
     begin: int
     end: int
@@ -25,13 +25,13 @@ class Change(NamedTuple):
 
 
 def blanked(begin: int, end: int, head: bytes = b"") -> Change:
-    """Put `head` and zeros in the place of a part, so that everything behind it stays where it was."""
+    """Make a change that overwrites a range with `head` and zeros, keeping its length."""
     head = head if len(head) <= end - begin else b""
     return Change(begin, end, head, end - begin - len(head))
 
 
 def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
-    """Return the pieces of a file with some changes; none where nothing changes."""
+    """Return the pieces that make up a file after some changes. Empty if there are no changes."""
     pieces: list[Piece] = []
     at = 0
     for change in sorted(changes):
@@ -47,12 +47,12 @@ def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
 
 
 def reader_of(data: bytes) -> Read:
-    """Read bytes that are in memory."""
+    """Make a `read(offset, count)` function for bytes in memory."""
     return lambda at, count: data[at : at + count]
 
 
 def joined(pieces: Sequence[Piece], read: Read) -> bytes:
-    """Put the pieces of a small file together."""
+    """Assemble the pieces of a small file into bytes."""
     return b"".join(
         read(piece[0], piece[1] - piece[0])
         if isinstance(piece, tuple)

@@ -1,7 +1,7 @@
-"""JPEG, PNG and WebP pictures: the parts that say nothing about how to draw them.
+"""Removal of metadata from JPEG, PNG and WebP pictures.
 
-The picture itself is not encoded again. Its orientation and its colours stay. Of a damaged picture
-the parts stay that decoders read.
+The picture is not encoded again, and keeps its orientation and colours. A damaged picture keeps the parts
+that decoders read.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pknd.formats.capture.traces.changes import BadFormat, Change, Read
 JPEG, PNG = b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n"
 _EXIF = b"Exif\0\0"
 _KEPT_APPS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
-"""Application segments that say how to draw the picture, and how each begins."""
+"""JPEG application segments that are needed for display, with the prefix of each."""
 _COMMENT, _SCAN, _END = 0xFE, 0xDA, 0xD9
 _MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
 """The beginning of a segment, or the end of the picture; neither stuffing nor a restart."""
@@ -30,7 +30,7 @@ _ORIENTATION = 0x0112
 
 
 def jpeg_changes(read: Read, size: int) -> list[Change]:
-    """Leave out the metadata of a JPEG picture, and whatever follows it."""
+    """List the changes that remove a JPEG's metadata, and any data after its end."""
     gone: list[Change] = []
     at, turned = 2, 1
     while at < size:
@@ -71,7 +71,7 @@ def _is_drawn(kind: int, begin: bytes) -> bool:
 
 
 def _next_marker(read: Read, at: int, size: int) -> int:
-    """Find the next segment of a JPEG picture; the end of the file where there is none."""
+    """Return the offset of a JPEG's next marker, or the file's size if there is none."""
     window = _FIRST_WINDOW_BYTES
     while len(part := read(at, min(window, size - at))) > 1:
         if (found := _MARKER.search(part)) is not None:
@@ -82,7 +82,7 @@ def _next_marker(read: Read, at: int, size: int) -> int:
 
 
 def _turned(tiff: bytes) -> int:
-    """Return the orientation, by Exif's numbers; 1 where it is not given."""
+    """Read the orientation (1 to 8) from Exif data. The default is 1."""
     order = {b"II": "<", b"MM": ">"}.get(tiff[:2])
     if order is None:
         return 1
@@ -99,14 +99,14 @@ def _turned(tiff: bytes) -> int:
 
 
 def _turning(turned: int) -> bytes:
-    """Make an Exif segment that gives the orientation, and nothing else."""
+    """Build a JPEG Exif segment that has only the orientation."""
     tiff = struct.pack(">2sHIHHHIHHI", b"MM", 42, 8, 1, _ORIENTATION, 3, 1, turned, 0, 0)
     body = _EXIF + tiff
     return struct.pack(">BBH", 0xFF, 0xE1, len(body) + 2) + body
 
 
 def png_changes(read: Read, size: int) -> list[Change]:
-    """Leave out the metadata of a PNG picture."""
+    """List the changes that remove a PNG's metadata."""
     gone: list[Change] = []
     at = len(PNG)
     if read(at + 4, 4) != b"IHDR":
@@ -137,7 +137,7 @@ def is_webp(head: bytes) -> bool:
 
 
 def webp_changes(read: Read, size: int) -> list[Change]:
-    """Leave out the metadata of a WebP picture, and whatever follows it."""
+    """List the changes that remove a WebP picture's metadata, and any data after its end."""
     (length,) = struct.unpack("<I", read(4, 4))
     whole = min(size, 8 + length)
     if whole < 12:

@@ -1,4 +1,4 @@
-"""Pictures and films without what cameras write into them: the place, the time, the owner, the device."""
+"""Removal of camera metadata from a picture or video of any supported format."""
 
 from __future__ import annotations
 
@@ -12,17 +12,16 @@ from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
 
 _HEAD_BYTES = 16
 _METADATA_BYTES = 128 * 1024
-"""Of a JPEG, at its beginning. Cameras write no more there."""
+"""Bytes searched for metadata at the start of a JPEG. Cameras write no more there."""
 _RAW = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
-"""Formats of cameras that hold a place and are not understood here."""
+"""Signatures of raw camera formats that may have a GPS location and cannot be cleaned."""
 
 
 @value_class
 class Cleaned:
-    """A file without traces.
+    """File without its camera metadata, as `pieces`. These are empty if nothing is removed.
 
-    `pieces` make it up; there are none where it is shared as it is. `is_sure` is False where it may still say
-    where it was taken.
+    `is_sure` is False if the file may still contain a GPS location.
     """
 
     pieces: tuple[Piece, ...] = ()
@@ -30,7 +29,7 @@ class Cleaned:
 
 
 def cleaned(read: Read, size: int) -> Cleaned:
-    """Find the parts of a file that may be shared; files of other kinds stay as they are."""
+    """Work out which parts of a file remain without its camera metadata. Other files are unchanged."""
     head = read(0, _HEAD_BYTES)
     try:
         if head.startswith(JPEG):
@@ -51,19 +50,19 @@ def cleaned(read: Read, size: int) -> Cleaned:
 
 
 def tells_place(read: Read, size: int) -> bool:
-    """Tell whether a picture or a film may still say where it was taken when it is cleaned."""
+    """Tell whether a picture or video may still contain a GPS location after cleaning."""
     # Each JPEG can be cleaned, and looking for its parts takes reading all of it.
     return not read(0, _HEAD_BYTES).startswith(JPEG) and not cleaned(read, size).is_sure
 
 
 def has_traces(read: Read, size: int) -> bool:
-    """Tell whether a file has something to leave out, without reading a whole JPEG."""
+    """Tell whether a file has camera metadata to remove. Of a JPEG, read only the beginning."""
     is_jpeg = read(0, _HEAD_BYTES).startswith(JPEG)
     return bool(cleaned(read, min(size, _METADATA_BYTES) if is_jpeg else size).pieces)
 
 
 def without_traces(data: bytes) -> bytes:
-    """Return a file that is in memory without traces."""
+    """Return a file's bytes without camera metadata."""
     read = reader_of(data)
     pieces = cleaned(read, len(data)).pieces
     return joined(pieces, read) if pieces else data

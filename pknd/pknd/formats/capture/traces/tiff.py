@@ -1,4 +1,4 @@
-"""TIFF pictures and the raw formats of cameras that are made like them: the place is blanked."""
+"""Removal of the GPS location from TIFF pictures and TIFF-based raw camera formats."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def is_tiff(head: bytes) -> bool:
 
 
 def tiff_changes(read: Read, size: int) -> list[Change]:
-    """Blank the place in a TIFF picture. Maker and model stay: programs need them to read raw pictures."""
+    """List the changes that blank a TIFF's location. Maker and model stay, since raw decoders need them."""
     order = _ORDERS[read(0, 2)]
     (at,) = struct.unpack(f"{order}I", read(4, 4))
     gone: list[Change] = []
@@ -56,7 +56,7 @@ def _place_changes(read: Read, order: str, at: int) -> Iterator[Change]:
 
 
 def _preview_changes(read: Read, begin: int, end: int) -> list[Change]:
-    """Leave the metadata out of an embedded JPEG, and fill it up so that all behind it stays in its place."""
+    """List the changes that remove an embedded JPEG's metadata, padding it to its old length."""
 
     def part(at: int, count: int) -> bytes:
         return read(begin + at, max(min(count, end - begin - at), 0))
@@ -74,8 +74,10 @@ def _length(kind: int, count: int) -> int:
 
 
 def _folder(read: Read, order: str, at: int) -> tuple[list[tuple[int, int, int, int, int]], int]:
-    """Read a directory: of each entry tag, type, count, its own place, and its value or where that lies; and
-    the place of the next directory."""
+    """Read a TIFF directory (IFD). Return its entries and the offset of the next directory.
+
+    Each entry is its tag, type, count, own offset, and its value or the value's offset.
+    """
     head = read(at, 2)
     if len(head) < 2:
         raise BadFormat
