@@ -95,7 +95,9 @@ class World:
     def join(self, machine: Machine) -> None:
         text = self.machines[machine.person].ask("POST", "devices", "invitations")["invitation"]
         now = int(time.time() * 1000)
-        joining = DeviceJoin(open_home(machine.home), device_invitation(text, now=now), now, os.urandom)
+        joining = DeviceJoin(
+            open_home(machine.home), device_invitation(text, now=now), now, time.monotonic, os.urandom
+        )
         with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
             runner.run(joining.run())
         self.start(machine)
