@@ -14,8 +14,9 @@ from pknd.network.channel.frames import FrameSocket
 from pknd.network.channel.link import Link
 from pknd.storage.store.records.lookup import get
 from tests.support.disk import files_with
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
+from tests.support.settling import settle
 
 
 @asynccontextmanager
@@ -29,7 +30,8 @@ async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Link]:
 
 
 async def taken(one: Inside, record: Record) -> None:
-    await until("a record", lambda: one.env.store.read_now(lambda db: get(db, record.id) is not None))
+    await settle()
+    assert one.env.store.read_now(lambda db: get(db, record.id)) is not None
 
 
 @dataclass
@@ -76,7 +78,5 @@ async def dial(one: Daemon, other: Daemon) -> Link:
 
 
 async def in_step(daemon: Daemon, *, peers: int) -> None:
-    def states() -> list[bool]:
-        return [peer.in_step.is_set() for peer in daemon.network.sync.peers().values()]
-
-    await until("all peers to be in step", lambda: states() == [True] * peers)
+    await settle()
+    assert [peer.in_step.is_set() for peer in daemon.network.sync.peers().values()] == [True] * peers

@@ -55,6 +55,17 @@ async def write(person: Inside, title: str, audience: str | None = None) -> str:
     return (await person.daemon.library.items.publish(request)).id
 
 
+def readable(person: Inside) -> set[str]:
+    """Return the titles at a machine, which must have fetched all their contents unasked."""
+    missing = "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"
+    assert not person.env.store.read_now(lambda db: db.execute(missing).fetchall()), person.folder
+    return titles(person)
+
+
+def have_same_state(*machines: Inside) -> bool:
+    return len({frozenset(one.env.store.read_now(setting_blocks)) for one in machines}) == 1
+
+
 async def until_read(person: Inside, *wanted: str) -> None:
     """Wait until items are here with their contents, which nobody asks for."""
 

@@ -12,7 +12,8 @@ from pkn_protocol.records.ids import AuthorId
 from pknd.social.circles.service import NamedCircles
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside, until_so
-from tests.support.machines import meet, until_read, write
+from tests.support.machines import meet, readable, write
+from tests.support.settling import settle
 
 
 class Office:
@@ -32,6 +33,12 @@ class Office:
         for one in some:
             await self.running.pop(one).aclose()
 
+    def members(self, at: Inside) -> set[Inside | AuthorId]:
+        """Return the people of the circle as a machine knows them."""
+        known = {one.env.keys.author: one for one in self.people}
+        circles = at.daemon.social.people.view.circles.values()
+        return {known.get(person, person) for one in circles for person in one.people}
+
 
 @asynccontextmanager
 async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Office]:
@@ -47,8 +54,8 @@ async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Offi
         if admin:
             await circles(anna).admin("aero", CircleRequest(("Bruno",)))
         await meet(chiara, bruno)
-        for member in (bruno, chiara):
-            await until_read(member, "Handbook")
+        await settle()
+        assert readable(bruno) == readable(chiara) == {"Handbook"}
         yield office
     finally:
         await office.stop(*office.running)

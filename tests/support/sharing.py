@@ -46,6 +46,15 @@ async def until_titles(expected: set[str], *people: Inside) -> None:
         await until_so(f"{expected} at {person.name}'s", held, expected)
 
 
+def state_is_kept(person: Inside, friend: Inside) -> bool:
+    """Tell whether a friend holds the current recovery records of a person."""
+    me = person.env.keys.author
+    own, kept = (
+        one.env.store.read_now(lambda db: current_recovery_records(db, me)) for one in (person, friend)
+    )
+    return person.env.store.read_now(lambda db: is_written(db, me)) and own == kept
+
+
 async def until_state_is_kept(person: Inside, friend: Inside) -> None:
     me = person.env.keys.author
 
