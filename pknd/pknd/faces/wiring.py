@@ -1,4 +1,4 @@
-"""Wiring of the page, the review of sharing, and the status with its alerts."""
+"""Wiring of the web interface, the review of sharing, and the status with its alerts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pknd.base.log import LogHistory
 from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
-from pknd.faces.web.page import WebPage
+from pknd.faces.web.interface import WebInterface
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
 from pknd.social.wiring import SocialWing
@@ -28,7 +28,7 @@ class FacesWing:
     ) -> None:
         env, config, people, sync = storage.env, storage.config, social.people, network.sync
         self._env, self._config = env, config
-        self.browser = WebPage(env, config, services)
+        self.browser = WebInterface(env, config, services)
         self.review = SharingReview(env, people, services, social.changed.tell)
         self.report = report = StatusReport(
             env,
@@ -58,7 +58,7 @@ class FacesWing:
         report.add_check(network.port_mapper.alerts)
 
     async def start(self) -> None:
-        """Serve the page from the start, if it was opened before, or the settings or a feed ask for it."""
+        """Start the web interface if it was opened before, or if the settings or a feed need it."""
         is_unset = (await self._config.setting("web")).source is SettingSource.DEFAULT
         is_wanted = await self.browser.was_opened() if is_unset else self._config.config.web
         if is_wanted or bool(await self._env.store.read(served_feeds)):

@@ -1,4 +1,4 @@
-"""Next steps in the words of the page, each a link to where it can be done."""
+"""Next steps for the web interface. Each is a link to the view that does it."""
 
 from __future__ import annotations
 
@@ -48,11 +48,11 @@ WAYS: Mapping[Step, Way] = {
     Step.CONNECT: Way("Find somebody by their address", "/people#invite"),
     Step.CHANGE_SETTING: Way("See the settings", "/machine#settings"),
 }
-"""Steps that the page offers. The others belong to a terminal, or to the form that was sent."""
+"""Steps that the web interface offers. Others belong to a terminal, or to the form that was sent."""
 
 
 def way_on(hint: str) -> Way | None:
-    """Where a hint leads; None where the page has no place for it."""
+    """Return the link for a hint, or None if no view offers its step."""
     if not isinstance(hint, Notice):
         return None
     return _way(hint.next_step)

@@ -1,6 +1,6 @@
 """Clicks that come from another site, such as a link in a chat or the bookmarklet.
 
-Browsers send no cookie with them. They get a page that is the same for everybody and has no data. That page
+Browsers send no cookie with them. They get a view that is the same for everybody and has no data. That view
 goes on by a request of its own, which passes the guard like any other.
 """
 
@@ -14,14 +14,14 @@ from pknd.faces.web.face import FACE, cookie_name, go_to
 from pknd.faces.web.gate import HOST
 
 _ENTRANCE = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
-"""Pages that publish nothing and ask no site when they are opened. A title could be guessed; an id cannot."""
+"""Views that publish nothing and ask no site when they are opened. A title could be guessed; an id cannot."""
 _ONWARD = "/open"
 """To the same address with a fragment a browser would only scroll."""
 _COOKIE = re.compile(r"pkn-([1-9][0-9]{3,4})")
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get(_ONWARD + "/{page:.+}", _onward)]
+    return [web.get(_ONWARD + "/{path:.+}", _onward)]
 
 
 def is_arrival(request: web.Request) -> bool:
@@ -39,13 +39,13 @@ def arrival(request: web.Request) -> web.Response:
     """Go on at once after a click of the user. After a script's navigation the user has to click here."""
     is_click = request.headers.get("Sec-Fetch-User") == "?1"
     onward = _ONWARD + request.rel_url.raw_path_qs
-    return request.app[FACE].page(request, "arriving.html", onward=onward, at_once=is_click)
+    return request.app[FACE].render(request, "arriving.html", onward=onward, at_once=is_click)
 
 
 def unknown_browser(request: web.Request) -> web.Response:
-    """Answer a browser without this page's cookie. Links have the usual port, which one user alone has.
+    """Answer a browser without our cookie. Copied links have the usual port, which only one user has.
 
-    Cookies are shared by all ports, so their names tell where this browser's own page is.
+    Cookies are shared by all ports, so their names tell the port of this browser's own daemon.
     """
     face, path = request.app[FACE], request.path.removeprefix(_ONWARD)
     others = []
@@ -55,7 +55,7 @@ def unknown_browser(request: web.Request) -> web.Response:
         others = [(port, f"http://{HOST}:{port}{path}") for port in ports]
     if not others:
         return face.stranger(request)
-    return face.page(request, "arriving.html", others=others)
+    return face.render(request, "arriving.html", others=others)
 
 
 async def _onward(request: web.Request) -> web.StreamResponse:

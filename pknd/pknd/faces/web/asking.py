@@ -40,7 +40,7 @@ async def _question(request: web.Request) -> web.StreamResponse:
     )
     experts = (await services.discovering.who(WhoRequest(words))).people
     people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
-    return face.page(
+    return face.render(
         request,
         "asking_hints.html",
         near=await face.speakers(),

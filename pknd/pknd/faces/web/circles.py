@@ -1,4 +1,4 @@
-"""Pages of circles: all of them, and one with its people and items."""
+"""Views of circles: the list, and one circle with its people and items."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pknd.faces.web.face import FACE, Face, Near, field, go_to
 
 _ACTS = "new|add|remove|admin|unlink|accept|delete|leave|join|continue|default"
 _Said = dict[str, list[str]]
-"""The consequences of the last act in each circle, until its page has shown them."""
+"""The consequences of the last act in each circle, until its view has shown them."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -35,34 +35,34 @@ def routes() -> list[web.RouteDef]:
 async def _all(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, found = await face.near(), await face.services.circles.circles()
-    return face.page(request, "circles.html", circles=found.circles, near=near, others=_candidates(near))
+    return face.render(request, "circles.html", circles=found.circles, near=near, others=_candidates(near))
 
 
 async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, circle = await face.near(), await face.services.circles.circle(request.query.get("name", ""))
-    pages = await folder_context(face, TreeRequest(circle.name), near) if circle.joined else {}
+    folder = await folder_context(face, TreeRequest(circle.name), near) if circle.joined else {}
     people = circle.members if circle.owner_left else (circle.owner, *circle.members)
     members = {one.id for one in people}
     others = [one for one in _candidates(near) if one.id not in members]
-    links = [
+    invitations = [
         one
         for one in (await face.services.invitations.invitations()).invitations
         if one.circle == circle.name
     ]
     is_default = (await face.services.config.setting("default_audience")).value == circle.name
-    return face.page(
+    return face.render(
         request,
         "circle.html",
         people=sorted(people, key=lambda one: not one.admin),
         namesakes=Counter(one.name for one in (*people, *circle.leavers, *circle.voided)),
         said=said.pop(circle.name, ()),
-        links=links,
+        invitations=invitations,
         is_default=is_default,
         circle=circle,
         near=near,
         others=others,
-        **pages,
+        **folder,
     )
 
 
@@ -82,7 +82,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         if error.code != ErrorCode.UNCONFIRMED:
             raise
-        return face.page(
+        return face.render(
             request, "circle_confirm.html", message=error.message, act=act, name=name, fields=fields.items()
         )
     if act == "join" and not circle.joined:

@@ -1,4 +1,4 @@
-"""Pages of a collection: a folder with its front page, recent changes, and moves."""
+"""Views of a collection: a folder with its front page, recent changes, and moves."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ async def _folder(request: web.Request) -> web.StreamResponse:
     folder = context["tree"].folder
     if folder.path != TOP and not (folder.entries or folder.folders):
         raise no_folder(folder.path)
-    return face.page(request, "collection/folder.html", near=near, **context)
+    return face.render(request, "collection/folder.html", near=near, **context)
 
 
 async def _recent(request: web.Request) -> web.StreamResponse:
@@ -92,7 +92,7 @@ async def _recent(request: web.Request) -> web.StreamResponse:
     wanted = _wanted(request.query, near)
     tree = TreeView(await face.services.collections.branch(wanted), near)
     found = await _changes(face, wanted, _CHANGES, request.query.get("after") or None)
-    return face.page(request, "collection/recent.html", near=near, tree=tree, found=found)
+    return face.render(request, "collection/recent.html", near=near, tree=tree, found=found)
 
 
 async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
@@ -103,7 +103,7 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
     tree = (item and await tree_around(face, item, near)) or TreeView(await collections.branch(wanted), near)
     folders = (await collections.tree(TreeRequest(tree.circle, limit=1))).folders
-    return face.page(request, "collection/move.html", item=item, tree=tree, folders=folders, **refused)
+    return face.render(request, "collection/move.html", item=item, tree=tree, folders=folders, **refused)
 
 
 async def _move(request: web.Request) -> web.StreamResponse:

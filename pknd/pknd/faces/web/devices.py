@@ -1,4 +1,4 @@
-"""The page of the user's own machines: their names, and the invitation of another one."""
+"""The view that lists, renames and invites the user's own machines."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def routes() -> list[web.RouteDef]:
 async def _show(request: web.Request, *, trouble: str = "") -> web.StreamResponse:
     face = request.app[FACE]
     invitations = (await face.services.invitations.invitations()).invitations
-    return face.page(
+    return face.render(
         request,
         "devices.html",
         status=422 if trouble else 200,

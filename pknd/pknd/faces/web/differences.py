@@ -1,4 +1,4 @@
-"""Differences between texts as the page shows them: words that were added, and words that were taken out."""
+"""Differences between two texts, as added and removed words."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pkn_protocol.values import value_class
 _WORDS = re.compile(r"\s+|[^\s]+")
 _HUNK = re.compile(r"^@@ .* @@")
 _MOST_PAIRS = 4_000_000
-"""Of words, on one page: comparing word by word takes the product of both sides."""
+"""Pairs of words compared for one view. The work grows with the product of both sides."""
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 
 

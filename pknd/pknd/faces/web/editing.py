@@ -54,7 +54,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
         # The old text takes the place of the current one.
         current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
         item = replace(item, shown=current.shown)
-    return face.page(request, "edit.html", values=values_of(item), **await context_of(face, item))
+    return face.render(request, "edit.html", values=values_of(item), **await context_of(face, item))
 
 
 async def _edit(request: web.Request) -> web.StreamResponse:
@@ -103,7 +103,7 @@ def may_tick(item: ItemDetail) -> bool:
 
 
 async def _tick(request: web.Request) -> web.StreamResponse:
-    """Tick a task, or open it again. The script asks for JSON, and stays on its page."""
+    """Tick a task, or open it again. The script asks for JSON, and stays in its view."""
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
     task = field(fields, "done") or field(fields, "open")

@@ -120,7 +120,7 @@ async def submitted(request: web.Request, save: Save, template: str, **context: 
             return face.saved(request, address, warnings, draft=sheet.values["draft"])
     except (DomainError, OSError) as error:
         context["refusal"], status = explained(error, request), 422
-    return face.page(request, template, status=status, values=sheet.values, kept=sheet.files, **context)
+    return face.render(request, template, status=status, values=sheet.values, kept=sheet.files, **context)
 
 
 def values_of(item: ItemDetail) -> Mapping[str, str]:

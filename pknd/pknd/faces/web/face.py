@@ -1,4 +1,4 @@
-"""What all pages share: the services, the templates, who is near, and forms that only the page can send."""
+"""Shared parts of all views: the services, the templates, the known people, and the check of forms."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
 def cookie_name(port: int) -> str:
-    """Cookies of one host are shared by its ports, and two people may have a page each on one machine."""
+    """Name the cookie by its port. Ports share cookies, and two people may run pkn on one machine."""
     return f"pkn-{port}"
 
 
 def digest(shown: object) -> str:
-    """Digest the data of a page or of a part of it, so that the script can tell a change."""
+    """Digest the data of a view or of a part of it, so that the script can tell a change."""
     return blake2b(ascii(shown).encode(), digest_size=8).hexdigest()
 
 
@@ -144,7 +144,7 @@ def _is_stranger(person: Person) -> bool:
 
 
 class Face:
-    """The page as its handlers see it. `port` is set once it listens; `commits` counts the store's."""
+    """The web interface for its handlers. `port` is set once it listens; `commits` counts the store's."""
 
     def __init__(
         self,
@@ -212,7 +212,7 @@ class Face:
         return self._near[1]
 
     async def speakers_of(self, item: ItemDetail) -> Near:
-        """The people for the page of an item, where former members of its circle are no strangers."""
+        """Return the people for an item's view, where former members of its circle are no strangers."""
         near = await self.speakers()
         is_in_circle = item.audience not in AUDIENCES and any(
             item.audience == one.name for one in await self.circles()
@@ -232,7 +232,9 @@ class Face:
                     return f"The circle {circle.name} can read this: you, with {others}."
         return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
 
-    def page(self, request: web.Request, template: str, *, status: int = 200, **context: Any) -> web.Response:
+    def render(
+        self, request: web.Request, template: str, *, status: int = 200, **context: Any
+    ) -> web.Response:
         """Render a template as the answer."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
             context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
@@ -249,26 +251,26 @@ class Face:
     def saved(
         self, request: web.Request, address: str, warnings: Sequence[str], *, draft: str = ""
     ) -> web.Response:
-        """Go to an address. That page shows the warnings once, and lets the browser forget its `draft`."""
+        """Go to an address. Its view shows the warnings once, and lets the browser forget its `draft`."""
         self._saved[request[COOKIE]] = {"warnings": warnings, "draft": draft}
         return go_to(address)
 
     def stranger(self, request: web.Request) -> web.Response:
         """For a browser that was not let in."""
-        return self.page(request, "enter.html", status=403)
+        return self.render(request, "enter.html", status=403)
 
     def trouble(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
         """Say what was wrong, and where to go on."""
         way = way_on(hint)
         if way is not None and ON_PHONE in request.app and not is_offered(way.address):
             way = None
-        return self.page(request, "trouble.html", status=status, message=message, hint=str(hint), way=way)
+        return self.render(request, "trouble.html", status=status, message=message, hint=str(hint), way=way)
 
     async def form(self, request: web.Request) -> MultiMapping[Any]:
-        """The fields of a form that this page has sent.
+        """Read the fields of a form that the web interface has sent.
 
         Raises:
-            DomainError: its token is not the page's.
+            DomainError: its token is not this browser's.
         """
         fields = await request.post()
         given = fields.get(TOKEN_FIELD, "")
@@ -288,5 +290,5 @@ def field(fields: Mapping[str, Any], name: str) -> str:
 
 
 def go_to(address: str) -> web.Response:
-    """After something was done: look at it, so that loading the page again does not do it again."""
+    """Redirect after a form, so that a reload does not send it again."""
     return web.Response(status=303, headers={"Location": address})

@@ -38,7 +38,7 @@ async def _content(request: web.Request) -> web.StreamResponse:
         )
     except DomainError as error:
         raise web.HTTPNotFound from error
-    # A browser saves it: nothing that comes from here runs beside the page.
+    # A browser saves it, so no script in it runs within the web interface.
     return await send_content(request, content, policy="default-src 'none'; sandbox")
 
 

@@ -1,4 +1,4 @@
-"""Admission to the page: for the user's own browser, and for requests of the page itself alone."""
+"""Admission to the web interface. Only the user's own browser and our own forms pass."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _TOKEN_BYTES = 16
 
 
 class Gate:
-    """Invitations, cookies and form tokens of one page.
+    """Invitations, cookies and form tokens of one web interface.
 
     An invitation opens once. The cookie that it gives is derived from `secret`, so that it stays good after a
     restart, and ends when the secret is changed.
@@ -47,7 +47,7 @@ class Gate:
         return f"{name}.{self._signed(name, 'cookie')}"
 
     def knows(self, cookie: str) -> bool:
-        """Whether a cookie was given by this page."""
+        """Tell whether this gate issued a cookie."""
         name, _, signature = cookie.partition(".")
         return hmac.compare_digest(signature.encode(), self._signed(name, "cookie").encode())
 

@@ -1,4 +1,4 @@
-"""The first page: news, and questions that wait for an answer."""
+"""The home view: news, and questions that wait for an answer."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ async def _home(request: web.Request) -> web.StreamResponse:
         _questions(face),
         services.news.watches(),
     )
-    # After the news: the page is renewed only for notes that its digest lacks.
+    # After the news: the view is renewed only for notes that its digest lacks.
     near = await face.near()
-    return face.page(
+    return face.render(
         request,
         "home.html",
         near=near,

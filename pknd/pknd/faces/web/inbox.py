@@ -1,4 +1,4 @@
-"""The inbox, its count on every page, and the one stream that keeps all open pages up to date."""
+"""The inbox, its count in every view, and the one stream that keeps all open views up to date."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ def routes() -> list[web.RouteDef]:
 
 @web.middleware
 async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Count the unread entries for the menu of a whole page."""
-    if COOKIE in request and _is_page(request):
+    """Count the unread entries for the menu of a whole view."""
+    if COOKIE in request and _is_navigation(request):
         request[UNREAD] = await request.app[FACE].services.news.unread()
     return await handler(request)
 
 
 async def read_entries(request: web.Request, item: str) -> None:
-    """Mark the news about an item as read. A page that only refreshes itself may have no reader."""
+    """Mark the news about an item as read. A view that only refreshes itself may have no reader."""
     news = request.app[FACE].services.news
-    if _is_page(request) and "Sec-Purpose" not in request.headers and await news.opened(item):
+    if _is_navigation(request) and "Sec-Purpose" not in request.headers and await news.opened(item):
         request[UNREAD] = await news.unread()
 
 
-def _is_page(request: web.Request) -> bool:
+def _is_navigation(request: web.Request) -> bool:
     return request.headers.get("Sec-Fetch-Dest", "document") == "document"
 
 
@@ -44,7 +44,7 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
     feed = face.services.news
     news = await feed.news(limit=MOST_LINES, bundled=True)
     personal = await feed.personal(limit=MOST_LINES, bundled=not every)
-    return face.page(
+    return face.render(
         request,
         "inbox.html",
         near=await face.speakers(),

@@ -1,4 +1,4 @@
-"""Pages of invitations: make one, show it with a code for phones, and accept one."""
+"""Views of invitations: make one, show it with a code for phones, and accept one."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def _show(request: web.Request) -> web.StreamResponse:
     found = next((one for one in known if one.number == number), None)
     if found is None:
         raise web.HTTPNotFound
-    return face.page(request, "invitation.html", invitation=found, code=qr_code(found.invitation))
+    return face.render(request, "invitation.html", invitation=found, code=qr_code(found.invitation))
 
 
 async def _remove(request: web.Request) -> web.StreamResponse:
@@ -86,7 +86,7 @@ def _is_invitation(text: str) -> bool:
 
 
 def qr_code(text: str) -> Markup:
-    """Draw the QR code, black on white in dark pages too."""
+    """Draw the QR code, black on white in the dark theme too."""
     import segno
 
     code = segno.make(text, error="l", micro=False)

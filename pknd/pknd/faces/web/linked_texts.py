@@ -25,7 +25,7 @@ from pknd.library.links.titles import name_in_link
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
-"""For all embedded notes of a page. Later ones stay links."""
+"""For all embedded notes of a text. Later ones stay links."""
 _IN_COMMENT = re.compile(
     r"`[^`\n]*`|!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
@@ -75,9 +75,9 @@ def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     return new_pages(missing, item.audience, item.folder)
 
 
-def clean(page: str, links: Links, find: Find | None = None) -> Markup:
-    """Clean a text whose links lead into the page, and put words in place of missing pictures; blocking."""
-    safe = str(cleaned(links.in_place(page), find or links.find))
+def clean(markup: str, links: Links, find: Find | None = None) -> Markup:
+    """Clean HTML, resolve its links, and put words in place of missing pictures; blocking."""
+    safe = str(cleaned(links.in_place(markup), find or links.find))
     return Markup(_WITHOUT_SOURCE.sub(_missing_picture, safe))  # noqa: S704 - the new parts are escaped
 
 
@@ -101,10 +101,10 @@ async def with_embeds(face: Face, text: Text, audience: str) -> Text:
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
-        page = ""
+        markup = ""
         if note.text:
             is_markdown = note.media_type == "text/markdown"
-            page = (
+            markup = (
                 await face.renderer.markdown(note.text, note.title) if is_markdown else as_written(note.text)
             )
         remark = _REMARKS.get(note.text_state, "")
@@ -113,7 +113,7 @@ async def with_embeds(face: Face, text: Text, audience: str) -> Text:
                 note.audience, note.audience
             )
             remark = f"Only for {readers}. {remark}"
-        return Text(note.item, note.title, page, links_of_item(note), remark)
+        return Text(note.item, note.title, markup, links_of_item(note), remark)
 
     return await Embeds(load).gather(text)
 

@@ -15,14 +15,14 @@ from pknd.network.channel.ports import PORT_TAKEN
 
 
 async def listen(
-    pages: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
+    app: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
 ) -> tuple[web.AppRunner, int]:
     """Serve an application, and return its port too. Port 0 is any free one.
 
     Raises:
         DomainError: none of the ports can be had.
     """
-    runner = web.AppRunner(pages, access_log=None, handler_cancellation=True, shutdown_timeout=CLOSE_SECONDS)
+    runner = web.AppRunner(app, access_log=None, handler_cancellation=True, shutdown_timeout=CLOSE_SECONDS)
     await runner.setup()
     try:
         for port in ports:

@@ -1,4 +1,4 @@
-"""Start at login. The command knows the system's service managers, so the page runs it."""
+"""Start at login. The command knows the system's service managers, so the daemon runs it."""
 
 from __future__ import annotations
 

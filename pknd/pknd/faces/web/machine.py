@@ -1,4 +1,4 @@
-"""The page Settings, with the state of this machine and of those around it."""
+"""The view Settings, with the state of this machine and of those around it."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ async def _show(
         at_login, no_login = await run_service(status.home, "show"), ""
     except DomainError as error:
         at_login, no_login = False, error.message
-    return face.page(
+    return face.render(
         request,
         "machine.html",
         status=422 if trouble else 200,

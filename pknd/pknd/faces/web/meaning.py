@@ -1,4 +1,4 @@
-"""The page that turns search by meaning on and off, and shows its progress."""
+"""The view that turns search by meaning on and off, and shows its progress."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def routes() -> list[web.RouteDef]:
 async def _show(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     status = await face.services.status.status()
-    return face.page(request, "meaning.html", meaning=status.meaning, sizes=MODEL_BYTES)
+    return face.render(request, "meaning.html", meaning=status.meaning, sizes=MODEL_BYTES)
 
 
 async def _change(request: web.Request) -> web.StreamResponse:

@@ -1,4 +1,4 @@
-"""A line of news in the page's words."""
+"""A line of news in the words of the web interface."""
 
 from __future__ import annotations
 

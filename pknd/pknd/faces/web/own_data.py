@@ -38,9 +38,9 @@ async def _words(request: web.Request) -> web.StreamResponse:
     fields, identity = await face.form(request), face.services.identity
     words, typed = (await identity.recovery_words()).split(), field(fields, "words").lower()
     if "words" not in fields:
-        return face.page(request, "recovery.html", recovery=words)
+        return face.render(request, "recovery.html", recovery=words)
     if "".join(char if char.isalpha() else " " for char in typed).split() != words:
-        return face.page(request, "recovery.html", status=422, recovery=words, is_wrong=True)
+        return face.render(request, "recovery.html", status=422, recovery=words, is_wrong=True)
     await identity.remove_author_secret()
     return go_to("/machine#recovery")
 

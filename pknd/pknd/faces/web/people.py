@@ -1,4 +1,4 @@
-"""Pages of people: who is near and through whom, one person, and getting to know somebody."""
+"""Views of people: the list, one person, and the comparison of six words."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
     tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
     people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]
     left = max(len(strangers) - _MOST_STRANGERS, 0)
-    return face.page(
+    return face.render(
         request, "people.html", people=people, left=left, invitations=invitations, waiting=waiting.joins
     )
 
@@ -55,13 +55,13 @@ async def _one(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.services.people.person(request.match_info["person"])
     near = await face.near()
-    subjects, pages, peers = await asyncio.gather(
+    subjects, folder, peers = await asyncio.gather(
         _subjects(face, person),
         folder_context(face, TreeRequest(author=person.id), near),
         face.services.peers.peers(),
     )
     vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
-    return face.page(
+    return face.render(
         request,
         "person.html",
         person=person,
@@ -71,7 +71,7 @@ async def _one(request: web.Request) -> web.StreamResponse:
         near=near,
         vouchers=vouchers,
         machines=[peer for peer in peers.peers if peer.author == person.id],
-        **pages,
+        **folder,
     )
 
 
@@ -80,7 +80,7 @@ async def _meet(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.services.people.person(request.match_info["person"])
     me, readable = await asyncio.gather(face.services.identity.identity(), face.services.people.readable())
-    return face.page(
+    return face.render(
         request,
         "meet.html",
         person=person,

@@ -48,9 +48,9 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     if media_type == "text/markdown":
         marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if values.get("merged") else text
-        page = await face.renderer.markdown(marked, values.get("title", ""))
+        markup = await face.renderer.markdown(marked, values.get("title", ""))
     else:
-        page = text if media_type == "text/html" else as_written(text)
+        markup = text if media_type == "text/html" else as_written(text)
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
     draft = await face.services.items.links.draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
@@ -66,14 +66,14 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     def clean_part(part: str, its: Links) -> str:
         return clean(part, its, find if its is links else None)
 
-    warnings += await asyncio.to_thread(_of_missing_pictures, page, links, find)
-    shown = await with_embeds(face, Text(item.item if item else "", "", page, links), to)
+    warnings += await asyncio.to_thread(_of_missing_pictures, markup, links, find)
+    shown = await with_embeds(face, Text(item.item if item else "", "", markup, links), to)
     return Preview(await asyncio.to_thread(assembled, shown, clean_part), [*draft.warnings, *warnings])
 
 
-def _of_missing_pictures(page: str, links: Links, find: Find) -> list[str]:
+def _of_missing_pictures(markup: str, links: Links, find: Find) -> list[str]:
     """Warn of pictures that the text names, and that are neither attached nor in the collection."""
-    sources = (html.unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(page)))
+    sources = (html.unescape(one[1]) for one in EMBEDDED.finditer(links.in_place(markup)))
     missing = (one for one in sources if not one.startswith(DRAWN) and name_in_link(one) and not find(one))
     names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
     return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []
@@ -84,7 +84,7 @@ async def _preview(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     kept = (face.pending.get(str(one).partition("/")[0]) for one in fields.getall("kept", []))
     preview = await preview_of(face, {name: field(fields, name) for name in fields}, [*filter(None, kept)])
-    return face.page(request, "editor/preview.html", preview=preview)
+    return face.render(request, "editor/preview.html", preview=preview)
 
 
 async def _pending(request: web.Request) -> web.StreamResponse:

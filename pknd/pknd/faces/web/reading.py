@@ -1,4 +1,4 @@
-"""The page of an item, and its content for the browser."""
+"""The view of an item, and its content for the browser."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
         if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
             raise
-        return face.page(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
+        return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
     near, history = await asyncio.gather(face.speakers_of(detail), face.services.items.history(ref))
     by = near.by_id(
         detail.author,
@@ -66,7 +66,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     )
     await read_entries(request, detail.item)
     everybody = threads(detail.comments, near, detail.verdicts)
-    return face.page(
+    return face.render(
         request,
         "item.html",
         item=detail,
@@ -120,10 +120,10 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
     # No text can know the mark, so an embedded note cannot tick the tasks around it.
     mark = secrets.token_hex(8)
     if item.media_type == "text/markdown":
-        page = await face.renderer.markdown(item.text, item.title, tasks=mark if may_tick(item) else "")
+        markup = await face.renderer.markdown(item.text, item.title, tasks=mark if may_tick(item) else "")
     else:
-        page = item.text if item.media_type == "text/html" else as_written(item.text)
-    text = await with_embeds(face, Text(item.item, item.title, page, links_of_item(item)), item.audience)
+        markup = item.text if item.media_type == "text/html" else as_written(item.text)
+    text = await with_embeds(face, Text(item.item, item.title, markup, links_of_item(item)), item.audience)
     return await asyncio.to_thread(lambda: with_buttons(assembled(text, clean), item.text or "", mark))
 
 

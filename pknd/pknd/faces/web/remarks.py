@@ -31,7 +31,7 @@ Act = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
 
 
 def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
-    """A form about an item: does what it says, and goes back to that part of the item's page."""
+    """Make a handler that applies a form about an item, and returns to that part of the item's view."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
         face, ref = request.app[FACE], request.match_info["item"]
@@ -55,7 +55,7 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
         written = await face.services.remarks.comment(ref, request)
         name, warnings = written.id, written.warnings
-    # The form has said who reads the comment. Other warnings stand at the top of the page.
+    # The form has said who reads the comment. Other warnings stand at the top of the view.
     warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
     return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)
 
@@ -97,5 +97,5 @@ async def _retract(request: web.Request) -> web.StreamResponse:
     back = field(fields, "back")
     onward = f"/items/{back}#comments" if back else "/"
     if done.former_readers:
-        return face.page(request, "retracted.html", readers=done.former_readers, onward=onward)
+        return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
     return go_to(onward)

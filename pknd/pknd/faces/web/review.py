@@ -1,4 +1,4 @@
-"""The page that shows what an earlier state would share, and resumes sharing."""
+"""The view that shows what an earlier state would share, and resumes sharing."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _show(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    return face.page(request, "review.html", review=await face.services.review.review())
+    return face.render(request, "review.html", review=await face.services.review.review())
 
 
 async def _resume(request: web.Request) -> web.StreamResponse:

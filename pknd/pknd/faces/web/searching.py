@@ -1,4 +1,4 @@
-"""Pages for finding: results, lists, saved searches, tags, and who knows about a subject."""
+"""Views for searching: results, lists, saved searches, tags, and who knows about a subject."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
     is_live = request.query.get("part") == "list"
     if link := ITEM_LINK.fullmatch(wanted.words.strip("<>")):
         address = f"/items/{without_address(link[0])}{link[3] or ''}"
-        return face.page(request, "pasted_link.html", address=address) if is_live else go_to(address)
+        return face.render(request, "pasted_link.html", address=address) if is_live else go_to(address)
     now = face.now()
     since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
     near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
@@ -143,7 +143,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         )
     found = result.hits if result is not None else () if listed is None else listed.items
     asked = [near.called(one) for one in near.people if one.online and one.distance]
-    return face.page(
+    return face.render(
         request,
         "found.html" if is_live else "search.html",
         wanted=wanted,
@@ -202,10 +202,10 @@ def _shares(keys: Iterable[str]) -> list[tuple[str, int]]:
 async def _tags(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     tags = await face.services.items.tags(author=None, limit=_MOST_TAGS)
-    return face.page(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
+    return face.render(request, "tags.html", tags=sorted(tags.tags, key=lambda one: one.tag))
 
 
 async def _who(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     experts = await face.services.discovering.who(WhoRequest(request.query.get("q", "")))
-    return face.page(request, "who.html", experts=experts, near=await face.speakers())
+    return face.render(request, "who.html", experts=experts, near=await face.speakers())

@@ -1,4 +1,4 @@
-"""The page's server: on this machine alone, for the browser that `pkn web` opened."""
+"""The server of the web interface. It serves only this machine's browser that `pkn web` opened."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def application(face: Face, acts: Acts) -> web.Application:
-    """All pages of a face; `acts` finishes what changes something."""
+    """Make the application with all views. `acts` completes each change, even if the browser leaves."""
     return assembled(face, acts, _guarded, all_routes())
 
 
@@ -125,7 +125,7 @@ def all_routes() -> list[web.RouteDef]:
 
 def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteDef]) -> web.Application:
     """Put routes and the static files behind a guard."""
-    made = web.Application(middlewares=[guard, _errors_as_pages, inbox.counted], client_max_size=_FORM_BYTES)
+    made = web.Application(middlewares=[guard, _errors_as_views, inbox.counted], client_max_size=_FORM_BYTES)
     made[FACE] = face
     made.on_response_prepare.append(_with_headers)
     made.add_routes([web.get("/static/style.css", _style), web.static("/static", _STATIC)])
@@ -169,10 +169,10 @@ async def _enter(request: web.Request) -> web.StreamResponse:
 
 @web.middleware
 async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuse what does not come from the page itself.
+    """Refuse requests that do not come from the web interface itself.
 
     The host's name is checked, since a site of the web can point its own name to this machine. Other programs
-    on this machine share the cookie's host: their pages are told by `Origin` and `Sec-Fetch-Site`.
+    on this machine share the cookie's host: their requests are told by `Origin` and `Sec-Fetch-Site`.
     """
     face = request.app[FACE]
     own = {f"{host}:{face.port}" for host in (HOST, "localhost")}
@@ -203,8 +203,8 @@ def refused(request: web.Request, why: str) -> web.Response:
 
 
 @web.middleware
-async def _errors_as_pages(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Turn every failure into a page that says what was wrong and where to go on."""
+async def _errors_as_views(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn every failure into a view that says what was wrong and where to go on."""
     try:
         return await handler(request)
     except web.HTTPNotFound:

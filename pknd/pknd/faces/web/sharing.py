@@ -1,4 +1,4 @@
-"""The page "Share with…": choose other readers for an own item, read what that means, and confirm."""
+"""The view "Share with…": choose other readers for an own item, read what that means, and confirm."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from pknd.faces.web.face import FACE, digest, field
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/items/{item}/readers", _page), web.post("/items/{item}/readers", _change)]
+    return [web.get("/items/{item}/readers", _show), web.post("/items/{item}/readers", _change)]
 
 
-async def _page(request: web.Request, **told: Any) -> web.StreamResponse:
+async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
     face = request.app[FACE]
     item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
     near, circles = await face.speakers(), await face.circles()
@@ -27,7 +27,7 @@ async def _page(request: web.Request, **told: Any) -> web.StreamResponse:
     people = {one.id: near.member(one) for circle in circles for one in circle.members} | people
     people.pop(near.me.id if near.me else "", None)
     readers = await face.readers(item, near)
-    return face.page(
+    return face.render(
         request, "readers.html", item=item, readers=readers, circles=circles, people=people, **told
     )
 
@@ -45,9 +45,9 @@ async def _change(request: web.Request) -> web.StreamResponse:
         if field(fields, "plan") == digest(done.plan):
             done = await change(ref, replace(wanted, confirmed=True))
     except DomainError as error:
-        return await _page(request, status=422, trouble=error, typed=fields)
+        return await _show(request, status=422, trouble=error, typed=fields)
     if done.published is None:
-        return await _page(request, plan=done.plan, typed=fields)
+        return await _show(request, plan=done.plan, typed=fields)
     notes = done.plan if done.published.unchanged else done.published.warnings
     return face.saved(request, f"/items/{done.published.item}", notes)
 

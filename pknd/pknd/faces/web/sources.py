@@ -1,4 +1,4 @@
-"""Pages of bookmarks, followed feeds and followed folders."""
+"""Views of bookmarks, followed feeds and followed folders."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from pknd.faces.web.face import FACE, Face, field, go_to
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]
-_Page = Callable[..., Awaitable[web.Response]]
+_View = Callable[..., Awaitable[web.Response]]
 _Act = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
 _AUDIENCES = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
-_A_PAGE = 30
+_LISTED = 30
 _MOST_DIGITS = 9
 
 
@@ -45,8 +45,8 @@ def routes() -> list[web.RouteDef]:
     ]
 
 
-def _form(page: _Page, **acts: _Act) -> Callable[[web.Request], Awaitable[web.Response]]:
-    """Handle the forms of a page. It then shows the outcome, or the trouble beside what was typed."""
+def _form(view: _View, **acts: _Act) -> Callable[[web.Request], Awaitable[web.Response]]:
+    """Handle the forms of a view. It then shows the outcome, or the trouble beside what was typed."""
 
     async def handle(request: web.Request) -> web.Response:
         face = request.app[FACE]
@@ -57,8 +57,8 @@ def _form(page: _Page, **acts: _Act) -> Callable[[web.Request], Awaitable[web.Re
         try:
             outcome = await act(face, fields)
         except DomainError as error:
-            return await page(request, status=422, trouble=error, typed=fields)
-        return await page(request, **outcome) if outcome else go_to(request.path)
+            return await view(request, status=422, trouble=error, typed=fields)
+        return await view(request, **outcome) if outcome else go_to(request.path)
 
     return handle
 
@@ -69,7 +69,7 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
     wanted = BookmarkFilter(
         tags=(tag,) if tag else (),
         popular=bool(query.get("popular")),
-        limit=_A_PAGE,
+        limit=_LISTED,
         offset=int(offset) if offset.isdecimal() else 0,
     )
     told |= await _audiences(face)
@@ -78,7 +78,7 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
         note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
         told["typed"] = {"url": query["url"], "title": query.get("title", ""), "note": note}
     found = await face.services.items.bookmarks(wanted)
-    return face.page(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
+    return face.render(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
 
 
 async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
@@ -97,7 +97,7 @@ async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
 
 async def _feeds(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
-    return face.page(request, "feeds.html", feeds=(await face.services.feeds.feeds()).feeds, **told)
+    return face.render(request, "feeds.html", feeds=(await face.services.feeds.feeds()).feeds, **told)
 
 
 async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
@@ -144,7 +144,9 @@ async def _download(request: web.Request) -> web.Response:
 async def _folders(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
     told |= await _audiences(face)
-    return face.page(request, "folders.html", folders=(await face.services.folders.listed()).folders, **told)
+    return face.render(
+        request, "folders.html", folders=(await face.services.folders.listed()).folders, **told
+    )
 
 
 async def _plan(face: Face, fields: _Fields) -> dict[str, object]:

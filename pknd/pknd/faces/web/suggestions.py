@@ -28,7 +28,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
     item = await editable(face, request.match_info["item"])
     if item.decides:
         return go_to(f"/items/{item.item}/edit")
-    return face.page(request, "suggest.html", values=values_of(item), **await context_of(face, item))
+    return face.render(request, "suggest.html", values=values_of(item), **await context_of(face, item))
 
 
 async def _suggest(request: web.Request) -> web.StreamResponse:

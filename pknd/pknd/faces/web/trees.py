@@ -12,7 +12,7 @@ from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Entry
 
 SIDEBAR_ROWS = 30
-"""Folders, and items, of one level beside a text. The folder's own page has all."""
+"""Folders, and items, of one level beside a text. The folder's own view has all."""
 
 
 class TreeView:

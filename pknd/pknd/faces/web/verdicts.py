@@ -1,4 +1,4 @@
-"""Pages for verdicts: giving one, and a circle's texts that need one."""
+"""Views for verdicts: giving one, and a circle's texts that need one."""
 
 from __future__ import annotations
 
@@ -30,4 +30,4 @@ async def _unconfirmed(request: web.Request) -> web.StreamResponse:
     face, circle = request.app[FACE], request.query.get("circle") or None
     wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
     found = await face.services.items.listed(wanted)
-    return face.page(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())
+    return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())

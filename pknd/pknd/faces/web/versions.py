@@ -1,4 +1,4 @@
-"""Pages of versions: what changed, joining two versions, bringing one back, and cuttings."""
+"""Views of versions: what changed, joining two versions, bringing one back, and cuttings."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def _changes(request: web.Request) -> web.StreamResponse:
         claimed=changes.after.author_claimed,
         own=changes.after.own,
     )
-    return face.page(
+    return face.render(
         request,
         "changes.html",
         changes=changes,
@@ -96,11 +96,11 @@ async def _merge(request: web.Request) -> web.StreamResponse:
         for one in history.versions
         if one.head
     ]
-    return face.page(request, "merge.html", item=detail, heads=heads, merged=None, places=None)
+    return face.render(request, "merge.html", item=detail, heads=heads, merged=None, places=None)
 
 
 async def _join(request: web.Request) -> web.StreamResponse:
-    """Join versions. What fits together is written at once, else the page asks."""
+    """Join versions. What fits together is written at once, else the user chooses."""
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
     others, text = tuple(field(fields, "merged").split()), None
@@ -131,8 +131,8 @@ async def _ask(
     face, found = request.app[FACE], choices(merged.text or "")
     if found is None or in_editor:
         values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
-        return face.page(request, "join.html", values=values, **await context_of(face, detail))
-    return face.page(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
+        return face.render(request, "join.html", values=values, **await context_of(face, detail))
+    return face.render(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
 
 
 async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.StreamResponse:
@@ -167,7 +167,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
     else:
         default = detail.audience if detail.trust is Trust.SELF else "private"
         audiences = ["private", default]
-    return face.page(request, "cut.html", item=detail, audiences=dict.fromkeys(audiences), default=default)
+    return face.render(request, "cut.html", item=detail, audiences=dict.fromkeys(audiences), default=default)
 
 
 async def _cut(request: web.Request) -> web.StreamResponse:

@@ -30,7 +30,7 @@ async def _ask(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if not await face.services.identity.awaits_name():
         return go_to("/")
-    return face.page(request, "welcome.html", typed={"login": "on"})
+    return face.render(request, "welcome.html", typed={"login": "on"})
 
 
 async def _begin(request: web.Request) -> web.StreamResponse:
@@ -44,7 +44,7 @@ async def _begin(request: web.Request) -> web.StreamResponse:
         await face.services.config.set("name", typed["name"])
         address, warnings = await _join(face, typed["link"]) if typed["link"] else ("/", [])
     except DomainError as error:
-        return face.page(request, "welcome.html", status=422, typed=typed, trouble=error)
+        return face.render(request, "welcome.html", status=422, typed=typed, trouble=error)
     if typed["login"]:
         try:
             await run_service((await face.services.status.status()).home, "install")

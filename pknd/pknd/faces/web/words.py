@@ -1,4 +1,4 @@
-"""Times, numbers and people in the page's own words."""
+"""Times, numbers and people in the words of the web interface."""
 
 from __future__ import annotations
 

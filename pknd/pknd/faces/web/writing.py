@@ -31,7 +31,7 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
     values["to"] = await _preselected(face, request.query.get("to", ""))
-    return face.page(request, "write.html", values=values, **await _context(face))
+    return face.render(request, "write.html", values=values, **await _context(face))
 
 
 async def _preselected(face: Face, asked: str) -> str:
@@ -42,7 +42,7 @@ async def _preselected(face: Face, asked: str) -> str:
         return asked
     default = await face.services.config.setting("default_audience")
     is_unchosen = not asked and default.source is SettingSource.DEFAULT
-    # A team's link makes nobody trust anybody, so the usual readers would be nobody.
+    # An invitation link makes nobody trust anybody, so the usual readers would be nobody.
     if is_unchosen and len(circles) == 1 and not (await face.speakers()).trusted:
         return circles[0]
     return default.value

@@ -1,1 +1,1 @@
-"""The page for phones: a second listener, with TLS, pairing and fewer routes."""
+"""The web interface for phones: a second listener, with TLS, pairing and fewer routes."""

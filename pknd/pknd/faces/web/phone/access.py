@@ -31,12 +31,12 @@ _EVERYWHERE = "0.0.0.0"  # noqa: S104 - a laptop's address changes while the dae
 
 
 class PhoneAccess:
-    """Pairing, listing and removing of browsers. `pages` makes the application that they are served."""
+    """Pairing, listing and removing of browsers. `application` makes the server's application."""
 
     def __init__(
-        self, env: Environment, config: ConfigFile, pages: Callable[[], Awaitable[web.Application]]
+        self, env: Environment, config: ConfigFile, application: Callable[[], Awaitable[web.Application]]
     ) -> None:
-        self._env, self._config, self._pages = env, config, pages
+        self._env, self._config, self._application = env, config, application
         self.paired = PairedBrowsers(env)
         self._host = _host_for(config.config.listen.host)
         self._runner: web.AppRunner | None = None
@@ -132,7 +132,7 @@ class PhoneAccess:
         # On the loop, so that no handshake meets the new certificate with the old key.
         self._tls.load_cert_chain(path)
         if self._runner is None:
-            self._runner, port = await listen(await self._pages(), self._host, ports, self._tls)
+            self._runner, port = await listen(await self._application(), self._host, ports, self._tls)
             await self.paired.keep_port(port)
             self._problem = ""
             log.event("phone.listening", address=f"{self._host}:{port}")

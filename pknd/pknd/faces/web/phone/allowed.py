@@ -10,7 +10,7 @@ import re
 from urllib.parse import urlsplit
 
 _READ = (
-    *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{page:.+}"),
+    *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
@@ -26,6 +26,6 @@ ALLOWED = frozenset({("GET", path) for path in _READ + _FORMS} | {("POST", path)
 
 
 def is_offered(address: str) -> bool:
-    """Tell whether a link leads to a page that a phone can open."""
+    """Tell whether a link leads to a view that a phone can open."""
     path = urlsplit(address).path
     return any(re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _READ + _FORMS)

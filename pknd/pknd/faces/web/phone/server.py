@@ -1,4 +1,4 @@
-"""The server for phones: its guard, and the page that pairs a browser."""
+"""The server for phones: its guard, and the view that pairs a browser."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _MODELS = ("iPhone", "iPad", "Android")
 
 
 def phone_application(face: Face, acts: Acts) -> web.Application:
-    """The allowed pages. The handlers of the others are not even part of it."""
+    """Make the application with the allowed views. It lacks the handlers of all others."""
     routes = [
         one if (one.method, one.path) in ALLOWED else web.route(one.method, one.path, _closed)
         for one in all_routes()
@@ -32,7 +32,7 @@ def phone_application(face: Face, acts: Acts) -> web.Application:
 
 @web.middleware
 async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuse all but the page's own requests in a paired browser. No header of a proxy gives any right."""
+    """Admit only our own requests from a paired browser. No header of a proxy gives any right."""
     face, transport = request.app[FACE], request.transport
     if transport is None:
         raise ConnectionResetError("the browser went away")
@@ -51,7 +51,7 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
     if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none"):
         if (request.method, request.path) == ("GET", "/"):
             # Other apps of a phone count as other sites.
-            return face.page(request, "arriving.html", onward="/")
+            return face.render(request, "arriving.html", onward="/")
         return arriving.arrival(request) if arriving.is_arrival(request) else refused(request, "site")
     cookie = request.cookies.get(_cookie_name(face), "")
     if not await face.phones.paired.knows(cookie):
@@ -67,7 +67,7 @@ async def _offer(request: web.Request) -> web.StreamResponse:
     if not face.phones.paired.is_code(request.match_info["code"]):
         return await _too_late(request)
     model = next((one for one in _MODELS if one in request.headers.get("User-Agent", "")), "Phone")
-    return face.page(request, "phone/pair.html", name=model)
+    return face.render(request, "phone/pair.html", name=model)
 
 
 async def _pair(request: web.Request) -> web.StreamResponse:
@@ -98,7 +98,7 @@ async def _closed(request: web.Request) -> web.StreamResponse:
 
 
 def _unpaired(request: web.Request) -> web.Response:
-    return request.app[FACE].page(request, "phone/unpaired.html", status=403)
+    return request.app[FACE].render(request, "phone/unpaired.html", status=403)
 
 
 def _cookie_name(face: Face) -> str:

@@ -1,4 +1,4 @@
-"""The page on the computer where phones are paired and removed."""
+"""The view on the computer where phones are paired and removed."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ async def _show(
     face = request.app[FACE]
     pairing = face.phones.pairing
     urls = () if pairing is None else (pairing.url, *pairing.other_urls)
-    return face.page(
+    return face.render(
         request,
         "phone/settings.html",
         status=422 if trouble else 200,

@@ -7,9 +7,9 @@ addEventListener("beforeunload", () => (before = null));
 
 for (let tried = 0; tried < TRIES; tried++) {
   await new Promise((done) => setTimeout(done, PAUSE_MS));
-  const page = new DOMParser().parseFromString(await (await fetch(href)).text(), "text/html");
+  const view = new DOMParser().parseFromString(await (await fetch(href)).text(), "text/html");
   if (before === null || document.querySelector("details[open], input:focus")) break; // the user has gone on
-  const shown = page.querySelector("#awaited") ? "" : page.querySelector("main").textContent;
+  const shown = view.querySelector("#awaited") ? "" : view.querySelector("main").textContent;
   if (shown && shown === before) location.replace(href);
   before = shown;
 }

@@ -1,5 +1,5 @@
 // What scripts add: results while one types, a few keys, news that appear by themselves.
-// Without this file every page reads, searches, writes and publishes all the same.
+// Without this file every view reads, searches, writes and publishes all the same.
 "use strict";
 
 const field = document.querySelector("[data-live]");
@@ -7,7 +7,7 @@ const main = document.querySelector("main");
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
 
 if (field) {
-  // The page makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
+  // The view makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
   const results = document.createElement("div");
   results.className = "text found live";
   results.hidden = true;
@@ -87,13 +87,13 @@ if (followed) {
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.
   if (isFirstDay) addEventListener("beforeunload", () => (isFirstDay = false));
-  const take = (page) => {
+  const take = (view) => {
     clearTimeout(waiting);
-    // The page of the first day becomes another one with the first note.
-    if (isFirstDay && !page.querySelector("#first") && !typedIn(main)) return location.reload();
+    // The view of the first day becomes another one with the first note.
+    if (isFirstDay && !view.querySelector("#first") && !typedIn(main)) return location.reload();
     let left = false;
     for (const old of document.querySelectorAll("[data-part]")) {
-      const fresh = page.getElementById(old.id);
+      const fresh = view.getElementById(old.id);
       if (!fresh || fresh.dataset.part === old.dataset.part) continue;
       if (inUse(old)) left = true;
       else {
@@ -103,7 +103,7 @@ if (followed) {
         old.querySelectorAll("details.callout").forEach((one, index) => (one.open = open[index] ?? one.open));
       }
     }
-    if (left) waiting = setTimeout(take, AGAIN_MS, page);
+    if (left) waiting = setTimeout(take, AGAIN_MS, view);
   };
   const changed = async ({ data }) => {
     if (data === followed.dataset.digest) return;

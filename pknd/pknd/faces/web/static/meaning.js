@@ -6,8 +6,8 @@
     if (document.hidden) continue;
     const answer = await fetch("/meaning").catch(() => null);
     if (!answer?.ok) continue;
-    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-    const fresh = page.getElementById("meaning-state");
+    const view = new DOMParser().parseFromString(await answer.text(), "text/html");
+    const fresh = view.getElementById("meaning-state");
     shown.replaceWith(fresh ?? "");
     shown = fresh;
   }

@@ -3,7 +3,7 @@
 {
   const tree = document.querySelector(".tree");
   const page = tree.querySelector("[aria-current]");
-  // scrollIntoView would move the whole page too.
+  // scrollIntoView would scroll the whole view too.
   if (page && page.getBoundingClientRect().bottom > innerHeight) tree.scrollTop = page.offsetTop - tree.clientHeight / 3;
 
   addEventListener("scroll", () => {

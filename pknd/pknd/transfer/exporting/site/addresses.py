@@ -41,7 +41,7 @@ class Slugs:
 
 
 def give_paths(items: Iterable[Exported], earlier: Mapping[Cid, str]) -> None:
-    """Set the path of each item's page. An earlier one stays when the title changes: others link to it."""
+    """Set the path of each item's web page. It stays when the title changes, since others link to it."""
     slugs = Slugs()
     for one in sorted(items, key=lambda one: (one.item not in earlier, one.time, one.item)):
         before = PurePosixPath(earlier.get(one.item, "")).stem

@@ -48,9 +48,9 @@ FEED = "feed.xml"
 FEED_ENTRIES = 50
 _SVG = "image/svg+xml"
 _INLINE_BYTES = 8 * 1024 * 1024
-"""Of the drawings within one page."""
+"""Of the drawings within one web page."""
 _RENDER_SECONDS = 30.0
-"""Longer than for the browser's page: here a text that was not rendered stays so."""
+"""Longer than for the web interface: here a text that was not rendered stays so."""
 
 
 class SiteExport:
@@ -177,7 +177,7 @@ class SiteExport:
             # Earlier programs signed Markdown source as the excerpt.
             entry.excerpt = excerpt_of(seen, entry.title)
         web_page = web_pages.item(entry, text, self._backlinks.get(cid, ()))
-        # A page without its text must not replace one that has it.
+        # A web page without its text must not replace one that has it.
         if not (one.row in self._absent.missing and folder.keep(entry.path)):
             folder.write(entry.path, cid, web_page, time=self._env.now())
         if self._is_listed(cid) and len(self._feed) < FEED_ENTRIES:
@@ -236,11 +236,11 @@ class SiteExport:
         return cleaned(links.in_place(html), find, content)
 
     def _inline_svg(self, item: Item) -> str | None:
-        """Put a drawing of another person into the page. As a file of the site it could run scripts."""
+        """Inline another person's drawing. As a file of the site it could run scripts."""
         try:
             data = b"" if item.payload is None else b"".join(pieces(self._env.store, item.payload))
         except (LookupError, BadManifest, BadChunk, OriginalChanged):
-            # The summary names it when its own page is written.
+            # The summary names it when its own web page is written.
             return None
         return f"data:{_SVG};base64,{b64encode(data).decode()}"
 

@@ -77,7 +77,7 @@ class WebPages:
             yield from self._lists(stem, f"#{tag}", self._by_tag[tag])
         yield "tags/index.html", self._render("tags", "tags/", title="Tags", by_tag=self._by_tag)
         yield "search.html", self._render("search", "", title="Search")
-        # A script, since a page on the disk may not fetch a file of JSON.
+        # A script, since a web page on the disk may not fetch a file of JSON.
         rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]
         yield SEARCH_INDEX, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
         static = files(__package__) / "static"

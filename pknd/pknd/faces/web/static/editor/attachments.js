@@ -23,7 +23,7 @@ export class Attachments {
       event.preventDefault();
       this.add(files);
     }, true);
-    // A file that is dropped beside the text must not replace the page.
+    // A file that is dropped beside the text must not replace the editor.
     addEventListener("dragover", (event) => event.dataTransfer.types.includes("Files") && event.preventDefault());
     addEventListener("drop", (event) => {
       if (!event.dataTransfer.files.length) return;

@@ -34,7 +34,7 @@ function select(at) {
   open.field.setAttribute("aria-activedescendant", popup.children[open.at].id);
 }
 
-function move(step) {
+function highlightNext(step) {
   select(open.at + step);
   open.chosen = open.choices[open.at];
 }
@@ -112,8 +112,8 @@ document.addEventListener("keydown", (event) => {
   if (open && !same(open.now, typed(event.target))) close(); // the cursor has moved
   if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit();
   else if (["Escape", "ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return close();
-  else if (open && event.key === "ArrowDown") move(1);
-  else if (open && event.key === "ArrowUp") move(-1);
+  else if (open && event.key === "ArrowDown") highlightNext(1);
+  else if (open && event.key === "ArrowUp") highlightNext(-1);
   else if (open && ["Enter", "Tab"].includes(event.key)) accept(open.choices[open.at]);
   else return;
   event.preventDefault();

@@ -97,7 +97,7 @@ function continueList(field) {
   return true;
 }
 
-// Move entries below the one before them, or out to their parent's level. Where they cannot move, Tab leaves the field.
+// Indent entries below the one before them, or outdent them to their parent's level. Where neither fits, Tab leaves the field.
 function indentList(field, outwards) {
   const [start, , [first]] = lines(field);
   const [, , indent, marker] = PREFIX.exec(first);

@@ -14,16 +14,16 @@ export function preview(field, attachments) {
   let asking = false;
   let last = "";
 
-  function withFiles(page) {
-    for (const picture of page.querySelectorAll(`img[src^="${PENDING}"]`)) {
+  function withFiles(fragment) {
+    for (const picture of fragment.querySelectorAll(`img[src^="${PENDING}"]`)) {
       const name = decodeURIComponent(picture.getAttribute("src").split("/")[2]);
       const one = attachments.all.find(({ file }) => file.name === name);
       if (one?.file.type.startsWith("image/")) picture.src = one.url ??= URL.createObjectURL(one.file);
       else if (one) picture.replaceWith(name);
     }
-    for (const link of page.querySelectorAll(`a[href^="${PENDING}"]`)) link.href = "#files";
-    for (const link of page.querySelectorAll('a[href]:not([href^="#"])')) link.target = "_blank";
-    return page;
+    for (const link of fragment.querySelectorAll(`a[href^="${PENDING}"]`)) link.href = "#files";
+    for (const link of fragment.querySelectorAll('a[href]:not([href^="#"])')) link.target = "_blank";
+    return fragment;
   }
 
   // One request at a time; what is typed meanwhile makes the next one.

@@ -1,4 +1,4 @@
-"""The page in the browser: begun and ended while the daemon runs."""
+"""Start and stop of the web interface while the daemon runs."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 _PORT, _SECRET = "web:port", "web:secret"
 
 
-class WebPage:
-    """The page in the browser: begun when it is asked for, at a port that stays the same."""
+class WebInterface:
+    """The web interface. It starts on request, and keeps its port."""
 
     def __init__(self, env: Environment, config: ConfigFile, services: Callable[[], Services]) -> None:
         self._env = env
@@ -36,11 +36,11 @@ class WebPage:
         self._runner: web.AppRunner | None = None
         self._face: Face | None = None
         self._acts = Acts()
-        self.phones = PhoneAccess(env, config, self._phone_pages)
+        self.phones = PhoneAccess(env, config, self._phone_application)
         self._turn = asyncio.Lock()
 
     async def open(self) -> str:
-        """The page's address with an invitation for one browser.
+        """Return an address that admits one browser.
 
         Raises:
             DomainError: no port can be had.
@@ -54,11 +54,11 @@ class WebPage:
         return await self._env.store.read(lambda db: get_setting(db, _SECRET)) is not None
 
     async def site(self) -> str:
-        """Serve the page, and return where it begins; feeds for other programs lie there, too."""
+        """Start the server, and return its base address. It also serves feeds to other programs."""
         return f"http://{HOST}:{(await self.start()).port}"
 
     async def start(self) -> Face:
-        """Serve the page, unless it is served already."""
+        """Start the server, unless it runs already."""
         async with self._turn:
             return self._face or await self._started()
 
@@ -68,7 +68,7 @@ class WebPage:
             new = self._env.random_bytes(SECRET_BYTES)
             await self._env.store.write(lambda db: put_setting(db, _SECRET, new))
             secret = new
-        # Templates and their libraries take memory, and most daemons serve no page.
+        # Templates and their libraries take memory, and most daemons serve no browser.
         from pknd.faces.web.face import Face
         from pknd.faces.web.server import application
 
@@ -87,7 +87,7 @@ class WebPage:
         return face
 
     async def stop(self) -> None:
-        """End the page; browsers that were let in stay so for the next time."""
+        """Stop the server. Admitted browsers stay admitted."""
         await self.phones.stop()
         async with self._turn:
             runner, face = self._runner, self._face
@@ -99,7 +99,7 @@ class WebPage:
                 await asyncio.to_thread(face.pending.close)
 
     async def shut(self) -> None:
-        """End the page, and forget every browser."""
+        """Stop the server, and forget every browser."""
         await self.phones.forget_all()
         await self.stop()
         await self._env.store.write(lambda db: remove_setting(db, _SECRET))
@@ -107,7 +107,7 @@ class WebPage:
             # Programs that read feeds go on.
             await self.start()
 
-    async def _phone_pages(self) -> web.Application:
+    async def _phone_application(self) -> web.Application:
         face = await self.start()
         from pknd.faces.web.phone.server import phone_application
 
