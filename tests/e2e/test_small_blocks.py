@@ -12,6 +12,7 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import Cid, did_key, raw_cid
 from pknd.network.channel.link import Link
+from pknd.storage.store.changes import Topic
 from tests.support.inside import Inside, until
 from tests.support.liar import Liar
 from tests.support.links import linked
@@ -48,12 +49,12 @@ async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(tm
             )
             for at, text in enumerate(texts)
         ]
-        before = ann.env.store.commits
+        before = ann.env.store.changes.count(Topic.COMMITS)
         await friend.push(link, notes)
         await until("the texts to come", lambda: len(complete(ann)) == len(texts))
         await until("the false sketch to be found", lambda: bool(ann.daemon.social.people.view.doubted))
         assert friend.party.heard.blocks == []
-        assert ann.env.store.commits - before < 30
+        assert ann.env.store.changes.count(Topic.COMMITS) - before < 30
 
 
 async def test_a_text_that_the_peer_gets_later_than_its_record_comes_soon(tmp_path: Path) -> None:

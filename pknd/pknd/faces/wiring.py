@@ -29,7 +29,7 @@ class FacesWing:
         env, config, people, sync = storage.env, storage.config, social.people, network.sync
         self._env, self._config = env, config
         self.browser = WebInterface(env, config, services)
-        self.review = SharingReview(env, people, services, social.changed.tell)
+        self.review = SharingReview(env, people, services, people.changed.tell)
         self.report = report = StatusReport(
             env,
             config,

@@ -61,7 +61,7 @@ class LibraryWing:
             announce=network.announce,
             check_room=network.retention.check_own,
         )
-        people.wire(self.publisher, changed=social.changed.tell, online=channel.authors)
+        people.wire(self.publisher, online=channel.authors)
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.shared = SharedItems(env, people)
         responder = Responder(env, people, channel, sync, fetcher.withheld)
@@ -93,26 +93,13 @@ class LibraryWing:
         )
         self.editing = Editing(env, config, people, publisher, items)
         self.readers = ItemReaders(env, publisher, items)
-        network.records_came.add(lambda taken: self.editing.accepting.arrived(taken.cited))
-        social.changed.add(self.editing.accepting.look_for_work)
-        self.repeated_audience_changes = repeated = RepeatedAudienceChanges(
-            env, self.readers, lambda: any(map(sync.is_catching_up, channel.links.values()))
-        )
-        network.records_came.add(lambda taken: repeated.arrived(taken.cited))
-        sync.on_arrival(self._arrived)
-        network.records_came.add(lambda taken: self.remark_relay.arrived(taken.cited))
-        # Lists of members and removals of devices come with a circle's keys, and cause only a refresh.
-        people.refreshed.add(
-            repeated.look_for_work, self.editing.accepting.look_for_work, self.remark_relay.look_for_work
-        )
-        # It is news that somebody joined by an invitation, or joined or left a circle.
-        social.people.refreshed.add(gatherer.wake_followers)
-        social.changed.add(self.remark_relay.look_for_work, gatherer.wake_followers)
+        self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
+        sync.received.add(self._fetch_shared)
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
-            "edits": lambda: self.editing.accepting.run(lambda: sync.progress().known > 0),
-            "moves": repeated.run,
+            "edits": partial(self.editing.accepting.run, sync),
+            "audience changes": partial(repeated.run, network.caught_up_with_devices),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,
@@ -122,9 +109,9 @@ class LibraryWing:
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 
-    async def _arrived(self, taken: Taken, link: PeerLink) -> None:
-        self._network.late_writes.begin(self.shared.arrived(taken.cited, link))
-        await self._network.records_came.tell(taken)
+    def _fetch_shared(self, taken: Taken, link: PeerLink | None) -> None:
+        if link is not None:
+            self._network.late_writes.begin(self.shared.arrived(taken.cited, link))
 
     async def _rename(self, config: Config) -> None:
         if config.name is not None:

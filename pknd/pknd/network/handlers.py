@@ -20,6 +20,7 @@ from pknd.network.sync.store_reads import PassedOn
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.people import device_block
 
 
@@ -60,11 +61,9 @@ class PeerHandlers:
         self.wing.dialer.met(link.peer.device)
         self.wing.reach.met(link)
         await self.wing.directory.remember(link)
-        self.wing.mirror.look_for_work(retry=self.is_near(link.peer.author))
-        self.wing.fetcher.look_for_work()
+        self.env.store.changes.tell(Topic.CONNECTIONS)
         self.wing.late_writes.begin(self.met(link))
         self.wing.joining.met(link)
-        self.wing.seats.wake.set()
         async with self.wing.exchange.serving(link), self.wing.changes.serving(link):
             await self.wing.sync.serve(link)
 

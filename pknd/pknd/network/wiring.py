@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from importlib.metadata import version
 
@@ -12,7 +13,6 @@ from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
 from pknd.base import log
-from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop, Tasks
 from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
@@ -49,8 +49,9 @@ from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.social.people import device_record
+from pknd.storage.store.social.people import device_record, devices_of
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
@@ -73,13 +74,15 @@ class NetworkWing:
         """Short writes that nobody waits for. The store finishes them before it closes."""
         self.conduct = Conduct(env, self.late_writes.begin)
         self.clocks = Clocks(now=env.now, monotonic=env.monotonic)
-        self.sync = sync = Sync(env, people, max_disk=max_disk)
+        self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.changes = changes = ChangeExchange(env, people, channel)
-        people.refreshed.add(changes.wake)
-        social.changed.add(changes.wake)
         self.blocks = BlockProvider(env, sync.may_see)
         self.port_mapper = PortMapper(
-            config, lambda: channel.port, env.random_bytes, partial(expects_others, env, people)
+            config,
+            env.store.changes,
+            lambda: channel.port,
+            env.random_bytes,
+            partial(expects_others, env, people),
         )
         self.candidates = candidates = NeighbourCandidates(people, sync, channel)
         self.dialer = dialer = Dialer(
@@ -95,7 +98,6 @@ class NetworkWing:
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
         self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
-        people.refreshed.add(reach.people_changed)
         self.directory = PeerDirectory(
             env,
             config,
@@ -114,7 +116,7 @@ class NetworkWing:
             people,
             channel,
             self.retention,
-            catching_up=lambda: sync.progress().known > 0,
+            caught_up=sync.caught_up,
             reach_holder=partial(reach_holder, reach.meetings),
         )
         self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
@@ -139,14 +141,12 @@ class NetworkWing:
         self.seats = SeatRequests(env, channel)
         social.circles.tell_admin = self.seats.tell
         social.circles.teams.compare = changes.compare
-        social.circles.teams.ask_for_copies = partial(self.mirror.look_for_work, retry=True)
-        people.refreshed.add(self.seats.wake.set)
+        social.circles.teams.ask_for_copies = self.mirror.hurry
         self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
-        self.records_came = Listeners[[Taken]](self._records_came)
-        """Told of records from peers and bundles, once they are on disk."""
-        social.changed.add(self._people_changed)
+        sync.received.add(self._received)
+        people.changed.add(self._people_changed)
         storage.config_changed.add(self._config_changed)
         self.loops: dict[str, Loop] = {
             "sync": self.sync.run,
@@ -183,11 +183,28 @@ class NetworkWing:
         """Pass on own records that are new."""
         self.sync.announce(records)
         self.recovery_writer.published(records)
-        self.mirror.look_for_work()
         if self._env.store.pause.is_on:
             self.late_writes.begin(
                 self._social.people.release_keys([one for one in records if one.kind != "grant"])
             )
+
+    async def caught_up_with_devices(self, seconds: float) -> None:
+        """Wait for the records of all connected peers, and of the own devices that are being dialled."""
+        store, me, links = self._env.store, self._env.keys.author, self.channel.links
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self.dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
+                own = [device for device, link in links.items() if link.peer.author == me]
+
+                def have_keys() -> bool:
+                    # A device that connects again, as after a new key, is awaited.
+                    return all(one in links and self.exchange.has_state_of(links[one]) for one in own)
+
+                while True:
+                    await store.changes.until(have_keys, Topic.SYNC, seconds=seconds)
+                    await self.sync.people_changed()
+                    if await self.sync.caught_up(seconds, compared=True) and have_keys():
+                        return
 
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""
@@ -223,20 +240,16 @@ class NetworkWing:
         self.joining.retry_all()
         await self.reach.network_changed()
 
-    async def _records_came(self, taken: Taken) -> None:
+    async def _received(self, taken: Taken, _: object) -> None:
         self.fetcher.records_came(taken.added)
         if await self._social.recovery.arrived(taken.added):
-            await self._social.changed.tell()
-        self.mirror.look_for_work()
+            await self._social.people.changed.tell()
 
     async def _people_changed(self) -> None:
         await self.sync.people_changed()
-        self.recovery_writer.changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
         self.dialer.people_changed(self._social.people.view.neighbours)
-        self.fetcher.look_for_work()
-        self.mirror.look_for_work()
         await self.reach.consent_changed()
         await self.port_mapper.need_changed()
 
@@ -244,17 +257,13 @@ class NetworkWing:
         """Pass on a change of the state that the user's devices share."""
         if topics != {ADDRESS}:
             await self._social.people.refresh()
-            await self._social.changed.tell()
+            await self._social.people.changed.tell()
         if ADDRESS in topics:
             await self.directory.recall(self.candidates)
 
     async def _config_changed(self, config: Config) -> None:
-        self.port_mapper.look_again()
         await self.sync.use_room()
-        self.fetcher.look_for_work()
-        self.mirror.look_for_work(retry=True)
         await self.reach.consent_changed()
-        self.exchange.look_for_changes()
 
 
 def _write_failed(error: BaseException) -> None:

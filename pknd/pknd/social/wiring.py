@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pknd.base.listeners import Listeners
 from pknd.social.circles.service import NamedCircles
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
@@ -33,6 +32,4 @@ class SocialWing:
         self.recovery = Recovery(env, storage.home.keys, people)
         self.circles = NamedCircles(env, people)
         self.settings = UserSettings(config, people)
-        self.changed = Listeners[[]]()
-        """Told when trust, names or circles have changed."""
         config.worked_out = lambda key: people.view.names.get(env.keys.author) if key == "name" else None

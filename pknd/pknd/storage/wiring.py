@@ -9,13 +9,15 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
+from pknd.storage.store.changes import Topic
 
 
 class StorageWing:
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
         self.env, self.config, self.home = env, config, home
         self.backups = NightlyBackups(env, config)
-        self.config_changed = Listeners[[Config]](lambda _: self.backups.wakeup.set())
+        self.config_changed = Listeners[[Config]](lambda _: env.store.changes.tell(Topic.SETTINGS))
+        """Reactions that must be done before a change of a setting is confirmed."""
         config.on_change = self.config_changed.tell
         self.loops: dict[str, Loop] = {"back up": self.backups.run}
 

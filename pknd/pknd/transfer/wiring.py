@@ -53,7 +53,6 @@ class TransferWing:
             env,
             people,
             take=network.sync.take_packed,
-            arrived=network.records_came.tell,
             has_room=network.retention.has_room,
         )
         self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles)

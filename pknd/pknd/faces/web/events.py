@@ -10,6 +10,7 @@ from aiohttp import web
 
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE
+from pknd.storage.store.changes import Topic
 
 _PAUSE_SECONDS = 1.0
 """An import commits many times a second, and a reader needs none of these states."""
@@ -17,9 +18,9 @@ _PAUSE_SECONDS = 1.0
 
 async def send_changes(request: web.Request, current: Callable[[], Awaitable[str]]) -> web.StreamResponse:
     """Send the digest of what a page shows: at once, and then whenever it changes."""
-    face = request.app[FACE]
+    changed = request.app[FACE].changes.wakeup(Topic.COMMITS)
     # An item that is gone gets an error status here, and the browser stops asking.
-    commits, digest, sent = face.commits(), await current(), None
+    digest, sent = await current(), None
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)
     with contextlib.suppress(ConnectionResetError, DomainError):
@@ -28,6 +29,6 @@ async def send_changes(request: web.Request, current: Callable[[], Awaitable[str
                 await response.write(f"data: {digest}\n\n".encode())
                 sent = digest
             await asyncio.sleep(_PAUSE_SECONDS)
-            if face.commits() != commits:
-                commits, digest = face.commits(), await current()
+            await changed.wait()
+            digest = await current()
     return response

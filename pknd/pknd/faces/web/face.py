@@ -44,6 +44,7 @@ from pknd.faces.web.words import (
 )
 from pknd.formats.html.outline import outline
 from pknd.formats.html.renderer import Renderer
+from pknd.storage.store.changes import Changes
 
 COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
@@ -153,13 +154,13 @@ class Face:
         phones: PhoneAccess,
         *,
         now: Callable[[], int],
-        commits: Callable[[], int],
+        changes: Changes,
     ) -> None:
         self.services = services
         self.gate = gate
         self.phones = phones
         self.now = now
-        self.commits = commits
+        self.changes = changes
         self.port = 0
         self.renderer = Renderer()
         self.pending = PendingFiles()

@@ -11,6 +11,7 @@ from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest
 from pknd.faces.web.news import entry
+from pknd.storage.store.changes import Topic
 
 _LINES, _NOTICES = 50, 20
 _NOTICE_CHARS = 200
@@ -73,7 +74,9 @@ async def _unread(request: web.Request) -> web.StreamResponse:
         unread = await face.services.news.unread()
         lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
         notices = [_notice(line) for line in lines]
-        return json.dumps({"commits": face.commits(), "unread": unread, "notices": notices})
+        return json.dumps(
+            {"commits": face.changes.count(Topic.COMMITS), "unread": unread, "notices": notices}
+        )
 
     return await send_changes(request, current)
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
+from functools import partial
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -15,10 +14,11 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.login import run_service
 from pknd.faces.web.trees import TreeView
+from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
 """A team without a front page keeps its newcomers waiting so long."""
-_PAUSE_SECONDS = 0.1
+_GATHER_SECONDS = 0.1
 _UNREACHED = "Nobody who can let you in is within reach. pkn goes on trying until the link expires."
 
 
@@ -60,10 +60,8 @@ async def _join(face: Face, link: str) -> tuple[str, list[str]]:
         return f"/people/{joining.person.id}", []
     if joining.circle is None:
         return "/people", [_UNREACHED]
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(_FRONT_PAGE_SECONDS):
-            while not await _has_front_page(face, joining.circle.name):  # noqa: ASYNC110 - no event tells it
-                await asyncio.sleep(_PAUSE_SECONDS)
+    is_here = partial(_has_front_page, face, joining.circle.name)
+    await face.changes.until(is_here, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_GATHER_SECONDS)
     return "/circle?" + urlencode({"name": joining.circle.name}), []
 
 

@@ -2,71 +2,51 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.references import current_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import take_effect
 from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
 
-_PAUSE_SECONDS, _MOST_PAUSES = 0.1, 600
-"""The wait for peers to send their records ends after a minute, since the item is shared meanwhile."""
-_QUIET_PAUSES = 30
-"""It ends sooner after three quiet seconds. Keys, and a new connection, can bring records after a lull."""
+_CATCH_UP_SECONDS = 60.0
+"""Longest wait for the records of peers. The item stays shared meanwhile."""
 
 
 class RepeatedAudienceChanges:
-    def __init__(self, env: Environment, readers: ItemReaders, is_catching_up: Callable[[], bool]) -> None:
+    def __init__(self, env: Environment, readers: ItemReaders) -> None:
         self._env = env
         self._readers = readers
-        self._is_catching_up = is_catching_up
-        self._woken = Wakeup()
         self._failures: list[Alert] = []
-
-    def look_for_work(self) -> None:
-        self._woken.set()
-
-    def arrived(self, records: Sequence[Record]) -> None:
-        if any(one.author == self._env.keys.author and not one.is_item for one in records):
-            self.look_for_work()
 
     async def alerts(self) -> list[Alert]:
         """Name the items that this run could not keep."""
         return self._failures
 
-    async def run(self) -> None:
+    async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
         """Make each such item private, and then let its retraction take effect."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
+        changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:
             if await store.read(waiting):
-                await self._catch_up()
+                # The private item may be on its way, or a newer item that shares the text again.
+                await caught_up(_CATCH_UP_SECONDS)
                 for held in await store.read(waiting):
                     await self._repeat(held.record.item_id)
                     await store.write(partial(take_effect, held=held))
-            await self._woken.wait()
-
-    async def _catch_up(self) -> None:
-        """Wait for records on their way: the private item itself, or a newer item that shares it again."""
-        quiet = 0
-        for _ in range(_MOST_PAUSES):
-            quiet = 0 if self._is_catching_up() else quiet + 1
-            if quiet > _QUIET_PAUSES:
-                return
-            await asyncio.sleep(_PAUSE_SECONDS)
+            await changed.wait()
 
     async def _repeat(self, item: Cid) -> None:
         def title_if_lost(db: sqlite3.Connection) -> str | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -24,7 +23,6 @@ from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts, merge_v
 from pkn_protocol.text.patches import patched
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
 from pknd.library.publishing.publisher import Publisher
@@ -35,15 +33,18 @@ from pknd.library.versions.joined_text import fetch_current, fetch_joined
 from pknd.library.versions.successors import is_own
 from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
 from pknd.library.versions.texts import check_marks, compared
+from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
 
 _FETCH_SECONDS = 10.0
 _CATCH_UP_SECONDS = 30
 _RETRY_SECONDS = 60.0
-"""No record tells that a friend who has the files of an edit is online again."""
+"""No event tells that a connected friend has got the files of an edit."""
+_GATHER_SECONDS = 0.05
 
 
 class Accepting:
@@ -54,8 +55,6 @@ class Accepting:
         self._publisher = publisher
         self._items = items
         self._deciding = asyncio.Lock()
-        self._woken = Wakeup()
-        self._woken.set()
         self._seen: dict[Cid, tuple[int, int]] = {}
         """For each page, the count and the last row of its records when it was looked at."""
 
@@ -110,26 +109,15 @@ class Accepting:
                 await self._reply(one, head, DECLINED, ())
         return await self._items.comment(ref)
 
-    def arrived(self, records: Sequence[Record]) -> None:
-        """Look for edits, unless only items of others have come that are no files of an edit."""
-        me = self._env.keys.author
-        if any(not one.is_item or one.author == me or one.audience == circle_of_one(me) for one in records):
-            self.look_for_work()
-
-    def look_for_work(self) -> None:
-        self._woken.set()
-
-    async def run(self, catching_up: Callable[[], bool]) -> None:
+    async def run(self, sync: Sync) -> None:
         """Accept friends' edits that fit. The others wait for the owner, as suggestions."""
-        store, is_waiting = self._env.store, False
+        store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
+        changed = store.changes.wakeup(*topics)
+        changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
         while True:
-            await self._woken.wait(_RETRY_SECONDS if is_waiting else None)
             await store.pause.wait()
             # After a restore, the decision on an edit can come later than the edit.
-            for _ in range(_CATCH_UP_SECONDS):
-                if not catching_up():
-                    break
-                await asyncio.sleep(1)
+            await sync.caught_up(seconds=_CATCH_UP_SECONDS)
             seen, due = await store.read(self._due)
             for record in due:
                 ref = cid_text(record.id)
@@ -140,7 +128,11 @@ class Accepting:
                         seen.pop(record.item_id, None)
                     else:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
-            self._seen, is_waiting = seen, any(record.item_id not in seen for record in due)
+            self._seen = seen
+            if any(record.item_id not in seen for record in due):
+                await changed_or_files.wait(_RETRY_SECONDS, gather=_GATHER_SECONDS)
+            else:
+                await changed.wait(gather=_GATHER_SECONDS)
 
     def _due(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
         keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)

@@ -22,7 +22,6 @@ from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.library.news.addressed import (
     accepted_versions,
     is_accepted_change,
@@ -36,6 +35,7 @@ from pknd.library.search.texts import Texts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
@@ -101,17 +101,15 @@ class Gatherer:
         self._texts = Texts(env.store.files)
         self._upto = 0
         self._forgotten = 0
-        self._came = Wakeup()
+        self._came = env.store.changes.wakeup(Topic.ARRIVALS)
         self._done = asyncio.Event()
         self._looking = asyncio.Lock()
         self._asked: tuple[_Asked, frozenset[str], Questions[int | Watcher]] | None = None
         self._watchers: set[Watcher] = set()
-        self._followers: set[Wakeup] = set()
 
     async def run(self) -> None:
         """Check arrivals as long as the daemon runs."""
-        self._env.store.arrivals.watch(self._wake)
-        self._wake()
+        self._came.set()
         while True:
             await self._came.wait()
             while await self._look():
@@ -122,7 +120,8 @@ class Gatherer:
     async def caught_up(self, *, seconds: float) -> None:
         """Wait until all earlier arrivals are checked, for a limited time."""
         # Readers see a commit before the writer's thread has told of it.
-        self._wake()
+        self._came.set()
+        self._done.clear()
         try:
             async with asyncio.timeout(seconds):
                 await self._done.wait()
@@ -148,22 +147,6 @@ class Gatherer:
     def remove_watcher(self, watcher: Watcher) -> None:
         self._watchers.discard(watcher)
 
-    def add_follower(self, wakeup: Wakeup) -> None:
-        """Wake a follower whenever there is something new."""
-        self._followers.add(wakeup)
-
-    def remove_follower(self, wakeup: Wakeup) -> None:
-        self._followers.discard(wakeup)
-
-    def wake_followers(self) -> None:
-        """Tell the followers of something new that is no item."""
-        for wakeup in self._followers:
-            wakeup.set()
-
-    def _wake(self) -> None:
-        self._came.set()
-        self._done.clear()
-
     async def _look(self) -> bool:
         """Check the next arrivals; whether there may be more."""
         async with self._looking:
@@ -183,8 +166,6 @@ class Gatherer:
         self._upto = looked.upto
         for watcher, match in looked.told:
             watcher.tell(match)
-        if looked.news:
-            self.wake_followers()
         return looked.count == _AT_ONCE
 
     def _looked(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> _Looked:

@@ -26,7 +26,6 @@ from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
 from pknd.library.news.gatherer import Gatherer, Watcher
@@ -40,6 +39,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.index.index import query_languages
@@ -121,23 +121,20 @@ class NewsFeed:
         self, *, limit: int, bundled: bool, circle: str | None = None
     ) -> AsyncGenerator[News, None]:
         """Give the news, even if there are none, and then each new one."""
-        something = Wakeup()
-        self._gatherer.add_follower(something)
-        try:
-            news = await self.news(limit=limit, bundled=bundled, circle=circle)
-            yield news
-            after = news.upto
-            people_after = _latest(news, 0)
-            while True:
-                if not news.left:
-                    await something.wait(gather=_GATHER_SECONDS)
-                news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
-                if news.lines or news.trusting or news.joined or news.members:
-                    after = news.upto if news.lines else after
-                    people_after = _latest(news, people_after)
-                    yield news
-        finally:
-            self._gatherer.remove_follower(something)
+        # It is also news that somebody joined by an invitation, or joined or left a circle.
+        something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE)
+        news = await self.news(limit=limit, bundled=bundled, circle=circle)
+        yield news
+        after = news.upto
+        people_after = _latest(news, 0)
+        while True:
+            if not news.left:
+                await something.wait(gather=_GATHER_SECONDS)
+            news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
+            if news.lines or news.trusting or news.joined or news.members:
+                after = news.upto if news.lines else after
+                people_after = _latest(news, people_after)
+                yield news
 
     async def seen(self, upto: int, circle: str | None = None) -> Seen:
         """Mark the news up to this number as seen."""

@@ -18,11 +18,11 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
-from pknd.base.wakeup import Wakeup
 from pknd.social.trust.former_readers import ingest_own
 from pknd.social.trust.own_circles import TRUSTED, current_epoch
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import Outcome
 from pknd.storage.store.records.relayed import (
     Due,
@@ -36,6 +36,8 @@ from pknd.storage.store.records.relayed import (
 
 _AT_ONCE = 16
 """Written in one transaction, which takes some 10 ms."""
+_GATHER_SECONDS = 0.05
+"""Records come in bursts, and the push of an own one goes first."""
 
 
 class RemarkRelay:
@@ -50,28 +52,18 @@ class RemarkRelay:
         self._env = env
         self._announce = announce
         self._people = people
-        self._woken = Wakeup()
-        self._woken.set()
-
-    def look_for_work(self) -> None:
-        """Remarks may have come, or trust may have changed."""
-        self._woken.set()
-
-    def arrived(self, records: Sequence[Record]) -> None:
-        """Look for work, unless only items of others have come."""
-        if any(not one.is_item or one.author == self._env.keys.author for one in records):
-            self.look_for_work()
 
     async def run(self) -> None:
         """Pass on what is due, as long as the daemon runs."""
+        changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
-            await self._woken.wait()
             while await self._env.store.read(self._is_due):
                 await self._env.store.pause.wait()
                 written = await self._env.store.write(self._write)
                 if not written:
                     break
                 self._announce(written)
+            await changed.wait(gather=_GATHER_SECONDS)
 
     def _is_due(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author

@@ -15,12 +15,12 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import document_of
 from pknd.base import log
 from pknd.base.threads import background_threads
-from pknd.base.wakeup import Wakeup
 from pknd.formats.media.reader import MediaReader
 from pknd.library.search.unread_comments import ReadComment, put_comments, unread_comments
 from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
 from pknd.network.contents.content import part_reader
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import DocumentText
 from pknd.storage.store.index.sketches import doubt
@@ -43,8 +43,7 @@ class TextReader:
     async def run(self) -> None:
         """Read as long as the daemon runs."""
         store, loop = self._env.store, asyncio.get_running_loop()
-        came = Wakeup()
-        store.unread.watch(came.set)
+        came = store.changes.wakeup(Topic.UNINDEXED)
         threads = background_threads(1, "pkn-index")
         try:
             while True:

@@ -40,6 +40,7 @@ from pknd.library.search.silences import Silences
 from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
+from pknd.library.search.unread_documents import has_unread
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.contents.fetcher import Fetcher
@@ -48,7 +49,6 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, query_languages
-from pknd.storage.store.index.unread_feed import has_unread
 
 _MORE_THAN_SHOWN = 4
 """Matches are looked at for each that is shown: several may be one text."""
@@ -162,13 +162,7 @@ class Queries:
         )
 
     def _are_items_arriving(self) -> bool:
-        """Strangers do not count, since they could announce records for ever."""
-        view = self._people.view
-        return self._fetcher.is_fetching_new or any(
-            self._sync.is_catching_up(link)
-            for link in self._network.links.values()
-            if link.peer.author in view.distances or link.peer.author in view.writers
-        )
+        return self._fetcher.is_fetching_new or not self._sync.is_caught_up(compared=True)
 
     def _is_in_step(self, device: DeviceId) -> bool:
         peer = self._sync.peers().get(device)

@@ -249,3 +249,11 @@ def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change
 
 def _docs(changes: Sequence[Change]) -> str:
     return json.dumps([one.document.doc for one in changes])
+
+
+def has_unread(db: sqlite3.Connection) -> bool:
+    """Tell whether the index has texts or comments left to read."""
+    [unread] = db.execute(
+        "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
+    ).fetchone()
+    return bool(unread)

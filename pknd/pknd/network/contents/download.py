@@ -16,12 +16,12 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
 from pknd.base import log
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.peer_link import LinkClosed, PeerLink, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.change_signal import ChangeSignal
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, bytes_used
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translated
@@ -78,7 +78,8 @@ class ContentDownload:
         self._met: set[PeerLink] = set()
         self._fetching: dict[tuple[PeerLink, Cid], _BlockFetch] = {}
         self._asking: set[asyncio.Task[None]] = set()
-        self._wake = Wakeup()
+        self._wake = env.store.changes.wakeup(Topic.CONNECTIONS)
+        self._connections = 0
         self._fetched = 0
         self._has_chunks = False
         self._look_round_at = 0.0
@@ -89,11 +90,6 @@ class ContentDownload:
     def has_all(self) -> bool:
         """Whether nothing is to be fetched that is known of: what came is to be kept, the end to be noted."""
         return self._missing.has_looked and not self._missing.window and not self._fetching
-
-    def look_again(self) -> None:
-        """Somebody new is connected."""
-        self._look_round_at = 0.0
-        self._wake.set()
 
     def read_at(self, stored: int) -> None:
         """A reader waits at that stored byte: what follows it comes first."""
@@ -140,9 +136,9 @@ class ContentDownload:
                 continue
             if self.is_abandoned and self._missing.window:
                 return False
-            now = self._env.monotonic()
-            if now >= self._look_round_at:
-                self._look_round_at = now + _TICK_S
+            now, connections = self._env.monotonic(), self._env.store.changes.count(Topic.CONNECTIONS)
+            if now >= self._look_round_at or connections != self._connections:
+                self._look_round_at, self._connections = now + _TICK_S, connections
                 self._meet()
                 self._tell_progress(now)
             if not self._writer.is_full:

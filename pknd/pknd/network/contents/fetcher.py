@@ -20,7 +20,6 @@ from pkn_protocol.search.believed import document_of, is_text
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import PeerLink
 from pknd.network.contents.block_writer import ItemGone
@@ -29,6 +28,7 @@ from pknd.network.contents.small_contents import SmallContent, SmallContents, in
 from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import Held, get_row
@@ -48,7 +48,6 @@ FIRST_RETRY_S = 1.0
 """A peer that passes a record on may not have its text yet. Each further pause is twice as long."""
 _GATHER_S = 0.1
 """Records often come in a row. Their texts then share a request and a transaction."""
-LOOK_AGAIN_S = 0.1
 MOST_PUT_OFF_S = 30.0
 """Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
 because a peer could announce more records for ever."""
@@ -63,6 +62,7 @@ _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
 _MOST_PASSED = 50_000
+_TOPICS = (Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class Room(Protocol):
@@ -102,8 +102,8 @@ class SharedDownload:
 class Fetcher:
     """One download an item; requests for the same item share it.
 
-    `catching_up` tells whether many records are still expected. `reach_holder` connects to a machine that
-    has a content.
+    `caught_up` waits for the records that are expected. `reach_holder` connects to a machine that has a
+    content.
     """
 
     def __init__(
@@ -112,8 +112,8 @@ class Fetcher:
         people: CurrentView,
         network: Network,
         room: Room,
-        catching_up: Callable[[], bool] = lambda: False,
-        reach_holder: Callable[[Record], Awaitable[None]] | None = None,
+        caught_up: Callable[[float], Awaitable[object]],
+        reach_holder: Callable[[Record], Awaitable[None]],
     ) -> None:
         self._env = env
         self._small = SmallContents(env.store)
@@ -121,16 +121,14 @@ class Fetcher:
         self._network = network
         self._room = room
         self._reach_holder = reach_holder
-        self._catching_up = catching_up
+        self._records_come_first = partial(caught_up, MOST_PUT_OFF_S)
         self._running: dict[int, SharedDownload] = {}
         self._passed: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
         self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
         """Own items whose content these devices do not have."""
         self._tasks = Tasks(failed=None)
-        self._wake = Wakeup()
-        self._news = 0
-        """Calls of `look_for_work`."""
+        self._wake = env.store.changes.wakeup(*_TOPICS)
         self._last_arrival = self._last_listing = 0
         """Values of `_news` when records of near people arrived, and when missing contents were listed."""
         self._is_at_new = False
@@ -140,23 +138,19 @@ class Fetcher:
         return list(self._network.links.values())
 
     @property
+    def _news(self) -> int:
+        return self._env.store.changes.count(*_TOPICS)
+
+    @property
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is at contents that it has not tried before, or may soon be."""
         return self._is_at_new or (self._last_arrival > self._last_listing and bool(self._network.links))
 
     def records_came(self, records: Sequence[Record]) -> None:
-        """Look for the texts of received records."""
-        self.look_for_work()
+        """Note that the texts of received records will be fetched soon, if their authors are near."""
         view = self._people.view
         if any(one.author in view.distances or one.author in view.writers for one in records):
             self._last_arrival = self._news
-
-    def look_for_work(self) -> None:
-        """Look for missing texts again: new summaries are here, or a new peer is connected."""
-        self._news += 1
-        self._wake.set()
-        for fetching in self._running.values():
-            fetching.download.look_again()
 
     async def run(self) -> None:
         """Fetch short texts in the background, as long as the daemon runs."""
@@ -176,12 +170,6 @@ class Fetcher:
             else:
                 pause = min(2 * pause, BACKGROUND_EVERY_S) if tried else BACKGROUND_EVERY_S
             before = tried
-
-    async def _records_come_first(self) -> None:
-        for _ in range(round(MOST_PUT_OFF_S / LOOK_AGAIN_S)):
-            if not self._catching_up():
-                return
-            await asyncio.sleep(LOOK_AGAIN_S)
 
     async def fetch(self, held: Held, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
@@ -255,7 +243,7 @@ class Fetcher:
         if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
-        if dial and self._reach_holder is not None:
+        if dial:
             await self._reach_holder(held.record)
         try:
             complete = await download.run()

@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from weakref import WeakSet
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import Alert, LogLevel
@@ -15,9 +16,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher, Room
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
 from pknd.network.contents.retries import Retries
@@ -27,6 +27,7 @@ from pknd.social.circles.work_report import circle_alerts
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import missing_payloads
 from pknd.storage.store.contents.circle_contents import Content, note_copied
 from pknd.storage.store.records.lookup import get
@@ -76,12 +77,15 @@ class ContentMirror:
         self._without_room: dict[Cid, str] = {}
         """Texts that did not fit, each with its circle."""
         self._pause = _PAUSE_SECONDS
-        self._wake = Wakeup()
+        self._settings = config.config
+        self._neighbours: WeakSet[PeerLink] = WeakSet()
+        self._wake = env.store.changes.wakeup(
+            Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
+        )
 
-    def look_for_work(self, *, retry: bool = False) -> None:
-        """Look for missing contents; with `retry` also for those that no peer had, or that did not fit."""
-        if retry:
-            self._retries.hurry()
+    def hurry(self) -> None:
+        """Try again soon the contents that no peer had, or that did not fit."""
+        self._retries.hurry()
         self._wake.set()
 
     async def alerts(self) -> list[Alert]:
@@ -97,6 +101,12 @@ class ContentMirror:
 
     async def _turn(self) -> float:
         """Do some of the work that is due, and return the seconds until there is more."""
+        near = {
+            one for one in self._network.links.values() if one.peer.author in self._people.view.neighbours
+        }
+        if self._settings is not self._config.config or near.difference(self._neighbours):
+            self._retries.hurry()
+        self._settings, self._neighbours = self._config.config, WeakSet(near)
         plan, of_trusted = await self._plan(), await self._missing_of_trusted()
         # The fetcher brings these, in larger steps.
         short = [one for one in plan.texts if one.is_head and one.size <= BACKGROUND_BYTES]

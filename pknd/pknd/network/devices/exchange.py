@@ -23,8 +23,9 @@ from pknd.network.devices.own_state import OwnState
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import is_recovering
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.social.own_settings import shares_state, watch_own_state
+from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import state_is_back
 
@@ -42,6 +43,7 @@ class _Sibling:
     batch: list[bytes] = field(default_factory=list)
     batch_bytes: int = 0
     due: Wakeup = field(default_factory=Wakeup)
+    is_heard: bool = False
 
 
 class StateExchange:
@@ -55,21 +57,20 @@ class StateExchange:
         self._changed = changed
         self._siblings: WeakKeyDictionary[Link, _Sibling] = WeakKeyDictionary()
         self._topics: set[str] = set()
-        self._due = Wakeup()
+        self._due = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
         self._lock = asyncio.Lock()
         """Held from a look at the settings file to the end of the transaction that uses it."""
 
-    def look_for_changes(self) -> None:
-        self._due.set()
-
     async def run(self) -> None:
         """Sign changes when they happen, so that each has its time, and act on those of other devices."""
-        loop, store = asyncio.get_running_loop(), self._env.store
-        await store.write(lambda db: watch_own_state(db, lambda: loop.call_soon_threadsafe(self._due.set)))
         while True:
-            if await store.read(shares_state):
+            if await self._env.store.read(shares_state):
                 await self._settle()
             await self._due.wait()
+
+    def has_state_of(self, link: Link) -> bool:
+        """Tell whether the first batch of a connected own device is stored."""
+        return link in self._siblings and self._siblings[link].is_heard
 
     async def begin_sharing(self) -> None:
         """Sign the whole state before a device joins."""
@@ -130,6 +131,8 @@ class StateExchange:
         except DomainError as error:
             # Later batches build on this one. The next connection brings all again.
             raise ChannelError(CloseCode.GOING_AWAY, "the own state could not be stored") from error
+        sibling.is_heard = True
+        self._env.store.changes.tell(Topic.SYNC)
 
     async def _take(self, link: Link, records: Sequence[Record]) -> None:
         def work(db: sqlite3.Connection) -> set[str]:

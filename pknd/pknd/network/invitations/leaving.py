@@ -9,13 +9,13 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.social.circles.seats import change_seat, is_leaving, is_returning
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.teams import (
@@ -43,13 +43,13 @@ async def answer_member(env: Environment, people: People, person: AuthorId, requ
 
 
 class SeatRequests:
-    """Sender of the user's choices to the admins of circles. `wake` it at a new connection or roster."""
+    """Sender of the user's choices to the admins of circles."""
 
     def __init__(self, env: Environment, network: Network) -> None:
         self._env = env
         self._network = network
         self._asked: WeakKeyDictionary[Link, dict[str, object]] = WeakKeyDictionary()
-        self.wake = Wakeup()
+        self._changed = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.PEOPLE)
 
     async def tell(self, circle: AnyCircle, request: m.Seat) -> m.JoinState:
         """Tell the connected admins of a choice that the user makes now, until one has agreed."""
@@ -63,7 +63,7 @@ class SeatRequests:
     async def run(self) -> None:
         """Tell admins of the choices that their circles do not show, once a connection and change."""
         while True:
-            await self.wake.wait(gather=_GATHER_SECONDS)
+            await self._changed.wait(gather=_GATHER_SECONDS)
             await self._env.store.pause.wait()
             for circle, back in await self._env.store.read(self._due):
                 question = circle.log.heads if isinstance(circle, Team) else circle.last.id, back

@@ -70,6 +70,7 @@ class Dialer:
         self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
+        self._dials: dict[asyncio.Task[None], Key] = {}
         self._wake = Wakeup()
 
     def seen(self, found: FoundInstance) -> None:
@@ -164,6 +165,11 @@ class Dialer:
         """Say why the last dial to a device failed."""
         return self._plan.problem(device)
 
+    async def dials_ended(self, devices: Collection[DeviceId]) -> None:
+        """Wait for the dials to these devices that are in progress."""
+        if dials := [task for task, key in self._dials.items() if key in devices]:
+            await asyncio.wait(dials)
+
     async def run(self) -> None:
         """Dial the devices that are due, as long as the daemon runs."""
         async with asyncio.TaskGroup() as tasks:
@@ -179,7 +185,9 @@ class Dialer:
                     device, _ = self._too_many.popitem()
                     await self._connections.drop(device, "too many neighbours")
                 for dial in self._plan.begin(now, self._connections.is_connected, self._choose):
-                    tasks.create_task(self._dial(dial))
+                    task = tasks.create_task(self._dial(dial))
+                    self._dials[task] = dial.key
+                    task.add_done_callback(self._dials.pop)
                 await self._wait(now)
 
     def _choose(self, ready: list[Key], under_way: list[Key], later: int) -> list[Key]:

@@ -10,7 +10,6 @@ from ipaddress import ip_address
 
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pknd.base import log
-from pknd.base.wakeup import Wakeup
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
 from pknd.network.port_mapping.router import (
     Lease,
@@ -22,6 +21,7 @@ from pknd.network.port_mapping.router import (
     default_route,
 )
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.store.changes import Changes, Topic
 
 AGAIN_SECONDS = 600.0
 """Between two requests, whatever the answer was. A router that restarts forgets its leases."""
@@ -47,18 +47,19 @@ class PortMapper:
     def __init__(
         self,
         config: ConfigFile,
+        changes: Changes,
         port: Callable[[], int],
         random_bytes: Callable[[int], bytes],
         is_needed: Callable[[], Awaitable[bool]],
     ) -> None:
         self.problem: str | None = None
-        self.on_change: Callable[[], None] = lambda: None
+        self._changes = changes
         self._config = config
         self._port = port
         self._nonce = random_bytes(NONCE_BYTES)
         self._route: Route | None = None
         self._open: tuple[MappingClient, Lease] | None = None
-        self._wake = Wakeup()
+        self._wake = changes.wakeup(Topic.SETTINGS)
         self._is_needed = is_needed
         self._was_needed = False
         self._inviting = 0
@@ -75,7 +76,7 @@ class PortMapper:
         return None if self._open is None else self._open[0].name
 
     def look_again(self) -> None:
-        """The network or the settings have changed."""
+        """Ask the router again, after the network has changed."""
         self._wake.set()
 
     @property
@@ -122,7 +123,7 @@ class PortMapper:
                 if (self.external, self.problem) != before:
                     address = "{}:{}".format(*self.external) if self.external else "closed"
                     log.event("network.port", address=address, method=self.method, problem=self.problem)
-                    self.on_change()
+                    self._changes.tell(Topic.PORT)
                 due = AGAIN_SECONDS if self._open is None else self._open[1].seconds / 2
                 await self._wake.wait(min(max(due, _LEAST_SECONDS), AGAIN_SECONDS))
         finally:

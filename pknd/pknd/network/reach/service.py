@@ -12,7 +12,6 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_public
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
@@ -32,6 +31,7 @@ from pknd.network.reach.requests import Declined, RateLimit, Request, Requests
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 
 _LEAST_PAUSE_SECONDS = 0.1
 """Changes are gathered for so long, so that a flood of them costs no more than a few."""
@@ -65,7 +65,7 @@ class Reach:
         self._clock = env.monotonic
         self._config = config
         self._network = network
-        self._wake = Wakeup()
+        self._wake = env.store.changes.wakeup(Topic.PEOPLE, Topic.PORT)
         self._told: dict[Link, _Told] = {}
         self._offer = m.Offer()
         self._tasks = tasks = Tasks(_failed)
@@ -81,7 +81,6 @@ class Reach:
         self.meetings = Meetings(
             env, people, network, dialer, friends, memory, direct, connections, tasks, self._wake.set
         )
-        mapper.on_change = self._wake.set
         network.open_socket = lambda link: tasks.begin(connections.for_blocks(link))
 
     async def run(self) -> None:
@@ -108,9 +107,6 @@ class Reach:
         await self._tasks.stop()
         # As a task, so that a full disk is logged and the daemon goes on closing.
         await asyncio.wait([self._tasks.begin(self.memory.save())])
-
-    def people_changed(self) -> None:
-        self._wake.set()
 
     def met(self, link: Link) -> None:
         """Note a new connection."""

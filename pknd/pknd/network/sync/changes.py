@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
-from dataclasses import dataclass, field
 from functools import partial
 from weakref import WeakKeyDictionary
 
@@ -21,7 +20,6 @@ from pkn_protocol.teams.log import MOST_CHANGES
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.base.wakeup import Wakeup
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.social.circles.team_pulls import Pulled, answer_pull, take_pulled
@@ -29,6 +27,7 @@ from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.teams import team_of
 
 _MOST_BYTES = MOST_CHANGES * 1024
@@ -44,12 +43,6 @@ _AGAIN_SECONDS = 3600.0
 _GATHER_SECONDS = 0.05
 
 
-@dataclass(slots=True)
-class _Peer:
-    due: Wakeup = field(default_factory=Wakeup)
-    told: dict[str, object] = field(default_factory=dict)
-
-
 class ChangeExchange:
     """Tells peers when there is more for them, pulls when they say so, and writes what is then due."""
 
@@ -57,17 +50,11 @@ class ChangeExchange:
         self._env = env
         self._people = people
         self._network = network
-        self._peers: dict[PeerLink, _Peer] = {}
         self._turns: WeakKeyDictionary[PeerLink, asyncio.Lock] = WeakKeyDictionary()
         self._strangers = asyncio.Semaphore(2)
         """Their answers wait in memory until the last change shows whether they are members."""
-        self._upkeep = Wakeup()
+        self._upkeep = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
-
-    def wake(self) -> None:
-        self._upkeep.set()
-        for peer in self._peers.values():
-            peer.due.set()
 
     async def run(self) -> None:
         while True:
@@ -89,14 +76,10 @@ class ChangeExchange:
     @asynccontextmanager
     async def serving(self, link: PeerLink) -> AsyncIterator[None]:
         """Tell a peer of changes while the block runs."""
-        self._peers[link] = peer = _Peer()
-        try:
-            async with asyncio.TaskGroup() as tasks:
-                telling = tasks.create_task(self._keep_telling(link, peer))
-                yield
-                telling.cancel()
-        finally:
-            del self._peers[link]
+        async with asyncio.TaskGroup() as tasks:
+            telling = tasks.create_task(self._keep_telling(link))
+            yield
+            telling.cancel()
 
     async def compare(self, circle: str) -> set[AuthorId]:
         """Exchange changes with the connected members, and return those with whom that is done."""
@@ -173,21 +156,22 @@ class ChangeExchange:
         self._upkeep.set()
         return compared
 
-    async def _keep_telling(self, link: PeerLink, peer: _Peer) -> None:
+    async def _keep_telling(self, link: PeerLink) -> None:
+        changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
         again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
         with suppress(LinkClosed):
             while not knows_only_rosters(link.peer.agent):
                 if self._env.monotonic() >= again:
-                    peer.told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
+                    told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
                 wait = _AGAIN_SECONDS
                 for circle, team in self._people.view.teams.items():
                     offer = self._offer(team, link.peer.author)
-                    if offer is not None and offer != peer.told.get(circle):
+                    if offer is not None and offer != told.get(circle):
                         if await self._tell(link, circle):
-                            peer.told[circle] = offer
+                            told[circle] = offer
                         else:
                             wait, retry = retry, min(2 * retry, _AGAIN_SECONDS)
-                await peer.due.wait(wait, gather=_GATHER_SECONDS)
+                await changed.wait(wait, gather=_GATHER_SECONDS)
 
     def _offer(self, team: Team, person: AuthorId) -> object:
         """Describe what a person would get, by a value that changes with it; None for nothing."""

@@ -25,9 +25,11 @@ from pkn_protocol.sync.facts import Circle, Circles, Horizon, Meeting, Progress,
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor, PairKey
 from pknd.base import log
+from pknd.base.listeners import Listeners
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.fetching import fetch_records
+from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.sync.circle_rules import may_bring
 from pknd.network.sync.connection import PeerConnection
@@ -48,6 +50,7 @@ from pknd.social.circles.departures import apply_departures, departures_due
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.row_feed import RowNews
@@ -61,15 +64,14 @@ _LONGEST_SLEEP_S = 60.0
 _MOST_KEEPING = 64
 """Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
 
-Arrived = Callable[[Taken, PeerLink], Awaitable[None]]
-
 
 class Sync:
-    """`on_arrival` names who is told what a peer brought, after it is on disk."""
-
-    def __init__(self, env: Environment, people: People, *, max_disk: Callable[[], int]) -> None:
+    def __init__(
+        self, env: Environment, people: People, network: Network, *, max_disk: Callable[[], int]
+    ) -> None:
         self._env = env
         self._people = people
+        self._network = network
         self.shares = Shares(people, max_disk, env.now)
         self._spreading = TreeSpreading(chance=env.chance)
         self._node = SyncNode(Horizon(env.keys.author, {env.keys.author: 0}), {}, spreading=self._spreading)
@@ -79,12 +81,12 @@ class Sync:
         self._numbers = itertools.count(1)
         self._by_link: WeakKeyDictionary[PeerLink, PeerConnection] = WeakKeyDictionary()
         self._served: dict[int, PeerConnection] = {}
-        self._arrived: Arrived | None = None
+        self.received = Listeners[[Taken, PeerLink | None]]()
+        """Told of the records from a peer or a bundle, once they are on disk."""
         self._wake_at: int | None = None
         self._woken = Wakeup()
         self._grants_due = False
-        self._interrupted = False
-        self._refresh_due = Wakeup()
+        self._refresh_due = env.store.changes.wakeup(Topic.FLOORS)
         self._refreshing = asyncio.Lock()
         self._keeping = Tasks()
         self._room_to_keep = asyncio.Semaphore(_MOST_KEEPING)
@@ -96,9 +98,6 @@ class Sync:
             caps=self.shares.caps,
             circle_quota=self.shares.circle_quota,
         )
-
-    def on_arrival(self, arrived: Arrived) -> None:
-        self._arrived = arrived
 
     async def start(self) -> None:
         """Read what the store knows of circles and floors, and follow it from now on."""
@@ -151,6 +150,7 @@ class Sync:
             taken.people_changed = True
         await self._note_people(taken)
         self.announce(taken.added)
+        await self._tell_arrival(taken, None)
         return taken
 
     def reconnect(self) -> None:
@@ -162,10 +162,30 @@ class Sync:
         """The connections that are kept in step now."""
         return {peer.link.peer.device: peer for peer in self._served.values()}
 
-    def is_catching_up(self, link: PeerLink) -> bool:
-        """Tell whether records of a connected peer may still be missing."""
-        peer = self._by_link.get(link)
-        return peer is None or not peer.started.is_set() or self._node.is_catching_up(peer.conn)
+    def is_caught_up(self, *, compared: bool = False) -> bool:
+        """Tell whether all records that are known to be missing have come from the connected peers.
+
+        With `compared`, no comparison may be due that could find more. Strangers do not count, since they
+        could announce records for ever.
+        """
+        view = self._people.view
+        return not any(
+            self._is_behind(self._by_link.get(link), compared=compared)
+            for link in self._network.links.values()
+            if link.peer.author in view.distances or link.peer.author in view.writers
+        )
+
+    async def caught_up(self, seconds: float, *, compared: bool = False) -> bool:
+        """Wait until `is_caught_up`, and return whether that took less than `seconds`."""
+        is_so = partial(self.is_caught_up, compared=compared)
+        return await self._env.store.changes.until(is_so, Topic.SYNC, seconds=seconds)
+
+    def _is_behind(self, peer: PeerConnection | None, *, compared: bool) -> bool:
+        if peer is None or not peer.started.is_set():
+            return compared
+        if peer.conn not in self._served:
+            return False
+        return self._node.is_catching_up(peer.conn) if compared else self._node.progress(peer.conn).known > 0
 
     def progress(self) -> Progress:
         """How many of the records that were found to be lacking have come."""
@@ -277,6 +297,7 @@ class Sync:
             peer.records_in, peer.records_out = self._node.counts(peer.conn)
 
     def _do(self, effects: Sequence[e.Effect]) -> None:
+        self._env.store.changes.tell(Topic.SYNC)
         for effect in effects:
             if isinstance(effect, e.WakeAt):
                 self._wake_at = effect.time
@@ -305,19 +326,13 @@ class Sync:
 
     async def _work(self, effect: e.WorkEffect, peer: PeerConnection) -> None:
         """Do what takes time, and give the answer to the machine."""
-        try:
-            match effect:
-                case e.Request():
-                    await self._fetch(effect, peer)
-                case e.StoreBatch():
-                    await self._store(effect, peer)
-                case _:
-                    self._answer(effect, await self._result(effect, peer))
-        except asyncio.CancelledError:
-            if isinstance(effect, e.OpenGrants):
-                self._interrupted = True
-                self._refresh_due.set()
-            raise
+        match effect:
+            case e.Request():
+                await self._fetch(effect, peer)
+            case e.StoreBatch():
+                await self._store(effect, peer)
+            case _:
+                self._answer(effect, await self._result(effect, peer))
         if not self._node.is_full(peer.conn):
             peer.room.set()
 
@@ -343,22 +358,20 @@ class Sync:
             case e.ReadGrants():
                 return e.GrantsRead(await self._grants_for(peer))
             case e.OpenGrants(blocks=blocks):
-                if await self._grants.take(blocks, peer.link):
-                    await self._refresh()
-                await self._take_late_retractions(blocks, peer)
+                await self._to_the_end(partial(self._open_grants, blocks, peer.link))
                 return e.GrantsOpened()
 
-    async def _take_late_retractions(self, blocks: Sequence[bytes], peer: PeerConnection) -> None:
-        async def keep(checked: Checked) -> None:
-            taken = await self._intake.keep(checked)
-            self.announce(taken.added)
-            await self._tell_arrival(taken, peer)
-
+    async def _open_grants(self, blocks: Sequence[bytes], link: PeerLink) -> None:
+        """Store the keys, rosters, removals and late retractions of a `grants` message."""
+        if await self._grants.take(blocks, link):
+            await self._refresh()
         if sealed := await asyncio.to_thread(sealed_of, blocks):
             view = self._people.view
             rule = partial(is_late_retraction, view, self._epochs)
             checked = await self._intake.check(sealed, (view.neighbours | view.former).__contains__, rule)
-            await self._to_the_end(partial(keep, checked))
+            taken = await self._intake.keep(checked)
+            self.announce(taken.added)
+            await self._tell_arrival(taken, link)
 
     async def _grants_for(self, peer: PeerConnection) -> Sequence[bytes]:
         try:
@@ -412,16 +425,16 @@ class Sync:
         self._answer(effect, _outcome(taken))
         self._note_removals(taken.added)
         self._note_sealed(taken.added)
-        await self._tell_arrival(taken, peer)
+        await self._tell_arrival(taken, peer.link)
 
     def _not_stored(self, effect: e.StoreBatch, error: Exception) -> None:
         """As when the disk is full: a comparison after a while brings what was not kept."""
         log.failure("sync.not_stored", error, records=len(effect.blocks))
         self._answer(effect, e.NotStored())
 
-    async def _tell_arrival(self, taken: Taken, peer: PeerConnection) -> None:
-        if self._arrived is not None and taken.added:
-            await self._arrived(taken, peer.link)
+    async def _tell_arrival(self, taken: Taken, link: PeerLink | None) -> None:
+        if taken.added:
+            await self.received.tell(taken, link)
 
     async def _note_people(self, taken: Taken) -> None:
         if taken.people_changed:
@@ -457,10 +470,7 @@ class Sync:
         await self._woken.wait(wait)
 
     def _on_rows(self, news: RowNews) -> None:
-        if news.rows:
-            self._node.rows_changed(news.rows, news.version)
-        if news.floors:
-            self._refresh_due.set()
+        self._node.rows_changed(news.rows, news.version)
 
     async def _follow_changes(self) -> None:
         """Floors that quotas or retention raised, and grants that were written."""
@@ -468,24 +478,12 @@ class Sync:
             await self._refresh_due.wait()
             grants, self._grants_due = self._grants_due, False
             try:
-                if self._interrupted:
-                    await self._after_interruption()
                 await self._refresh()
             except Exception as error:
                 log.failure("sync.refresh_failed", error)
                 continue
             if grants:
                 self._do(self._node.grants_due(self._env.now()))
-
-    async def _after_interruption(self) -> None:
-        """A connection ended while its grants were stored. A removal or a roster may be among them."""
-        self._interrupted = False
-        # Writes are done in order: after this one, theirs is on disk.
-        await self._env.store.write(lambda db: None)
-        await self._people.refresh()
-        await self.people_changed()
-        if robbed := {author for author, _ in self._people.view.removed}:
-            self._do(self._node.device_removed(robbed, self._env.now()))
 
     async def _refresh(self) -> None:
         """Tell the machine of people, circles and floors as they are now."""

@@ -7,7 +7,6 @@ from typing import Protocol
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pknd.base.listeners import Listeners
 from pknd.social.trust.view import CurrentView
 
 
@@ -15,7 +14,6 @@ class People(CurrentView, Protocol):
     """Implemented in `people/service.py`."""
 
     online: Callable[[], frozenset[AuthorId]]
-    refreshed: Listeners[[]]
 
     async def circles_changed(self, grants: Sequence[Record]) -> None: ...
     async def release_circles(self, circles: Iterable[str]) -> None: ...

@@ -28,7 +28,6 @@ from pkn_protocol.records.rosters import (
 )
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.continuing import Continuing, offer_called
 from pknd.social.circles.departures import write_departure, writing_key
@@ -50,6 +49,7 @@ from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.places import notes_in_circle
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle, rosters
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
@@ -72,8 +72,7 @@ class NamedCircles:
         self._continuing = Continuing(env, people, self.teams)
         self.tell_admin: Callable[[AnyCircle, Seat], Awaitable[JoinState]]
         """Set by the network."""
-        self._refreshed = Wakeup()
-        people.refreshed.add(self._refreshed.set)
+        self._refreshed = env.store.changes.wakeup(Topic.PEOPLE)
         self._env = env
         self._people = people
 

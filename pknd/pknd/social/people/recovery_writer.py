@@ -18,9 +18,9 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.recovery import KIND, MOST_PARTS, SelfState, recovery_records
-from pknd.base.wakeup import Wakeup
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest, scope_of
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import epoch_of
@@ -54,14 +54,10 @@ class RecoveryWriter:
     def __init__(self, env: Environment, announce: Callable[[Sequence[Record]], None]) -> None:
         self._env = env
         self._announce = announce
-        self._woken = Wakeup()
+        self._woken = env.store.changes.wakeup(Topic.PEOPLE)
         self._woken.set()
         self._published: set[bytes] = set()
         """Scopes of the records that were published since the last look."""
-
-    def changed(self) -> None:
-        """Look for a change of trust, names or keys."""
-        self._woken.set()
 
     def published(self, records: Sequence[Record]) -> None:
         """Note that records were published."""

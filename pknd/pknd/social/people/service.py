@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -33,6 +33,7 @@ from pknd.social.trust.references import begins_a_key, find_person
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import scope_of
@@ -57,29 +58,22 @@ from pknd.storage.store.social.people import (
 
 
 class People:
-    """Holds the current view; `changed` is awaited after each change, with the view already new."""
+    """Holder of the current view of people, which also makes the user's changes of trust."""
 
     def __init__(self, env: Environment, *, max_disk: Callable[[], int]) -> None:
         self._env = env
         self._max_disk = max_disk
         self._publisher: RecordWriter | None = None
-        self._changed: Callable[[], Awaitable[None]] | None = None
         self.online: Callable[[], frozenset[AuthorId]] = frozenset
         self._reading = asyncio.Lock()
         """Keeps an older view from replacing a newer one."""
-        self.refreshed = Listeners[[]]()
-        """Told of each new view, also one that the records of a peer have caused."""
+        self.changed = Listeners[[]](lambda: env.store.changes.tell(Topic.PEOPLE))
+        """Reactions that must be done before a change of trust, names or circles is confirmed."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
-    def wire(
-        self,
-        publisher: RecordWriter,
-        *,
-        changed: Callable[[], Awaitable[None]],
-        online: Callable[[], frozenset[AuthorId]],
-    ) -> None:
+    def wire(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
         """Join what needs this service itself; called once, by the daemon."""
-        self._publisher, self._changed, self.online = publisher, changed, online
+        self._publisher, self.online = publisher, online
 
     async def refresh(self) -> None:
         """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
@@ -106,7 +100,7 @@ class People:
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
         await self._note_members()
-        await self.refreshed.tell()
+        self._env.store.changes.tell(Topic.PEOPLE)
         if view.near != before:
             # Whose versions of others' pages count has changed with it.
             await self._env.store.write(lambda db: set_near(db, view.near))
@@ -187,7 +181,7 @@ class People:
             # After the refresh: what arrives is judged by the view of that moment.
             now = self._env.now()
             await self._env.store.write(lambda db: tell_newest(db, author, after=ended, now=now))
-        await self._tell()
+        await self.changed.tell()
         return await self._shown(author)
 
     async def untrust(self, ref: str) -> Person:
@@ -208,7 +202,7 @@ class People:
 
         withdrawn = await self._write_with_vouch(author, work)
         await self.refresh()
-        await self._tell()
+        await self.changed.tell()
         return replace(await self._shown(author), vouch_withdrawn=withdrawn)
 
     async def block(self, ref: str) -> Person:
@@ -236,7 +230,7 @@ class People:
             raise DomainError(ErrorCode.CONFLICT, f"{self.view.name(author)[0]} is not blocked")
         await self._env.store.write(lambda db: withdraw_opinion(db, author, self._env.now()))
         await self.refresh()
-        await self._tell()
+        await self.changed.tell()
         return await self._shown(author)
 
     async def vouch(self, ref: str, *, withdraw: bool) -> Person:
@@ -306,14 +300,14 @@ class People:
         """Let the present readers of circles have their keys during a pause."""
         store, view = self._env.store, self.view
         if await store.pause.allow(*(_key_for(one, who) for one in circles for who in view.readers(one))):
-            await self._tell()
+            await self.changed.tell()
 
     async def circles_changed(self, grants: Sequence[Record]) -> None:
         """Take note of new rosters and choices of named circles; give the grants to members."""
         await self.refresh()
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)
-        await self._tell()
+        await self.changed.tell()
 
     async def _found(self, ref: str) -> AuthorId:
         view = self.view
@@ -324,10 +318,6 @@ class People:
         return await self._env.store.read(
             lambda db: _person(db, author, view, online, notes_by_author(db).get(author, 0), _last_seen(db))
         )
-
-    async def _tell(self) -> None:
-        if self._changed is not None:
-            await self._changed()
 
     def _not_me(self, author: AuthorId, verb: str) -> None:
         if author == self._env.keys.author:

@@ -11,11 +11,11 @@ from typing import Any
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.wakeup import Wakeup
 from pknd.storage.backup.completeness import lacking_alerts
 from pknd.storage.backup.program import run_backup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.settings import get_setting, put_setting
 
 HOUR = 3
@@ -34,7 +34,6 @@ class NightlyBackups:
         self._env = env
         self._config = config
         self._problem: str | None = None
-        self.wakeup = Wakeup()
 
     async def state(self) -> NightlyBackup | None:
         """Return when the last backup was made and what prevents the next; None without a folder."""
@@ -55,9 +54,10 @@ class NightlyBackups:
 
     async def run(self) -> None:
         """Make the backups that are due, as long as the daemon runs."""
+        changed = self._env.store.changes.wakeup(Topic.SETTINGS)
         while True:
             self._problem = await self._turn()
-            await self.wakeup.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
+            await changed.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
 
     async def _turn(self) -> str | None:
         """Make a backup if one is due; return what prevented it."""

@@ -19,6 +19,7 @@ from pknd.base import (
     machine,  # noqa: TID251 - for programs that have no environment
 )
 from pknd.base.threads import release_free_memory
+from pknd.storage.store.changes import Changes
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import backup_is_due, remove_unfinished_backups
 from pknd.storage.store.engine.database import (
@@ -35,9 +36,6 @@ from pknd.storage.store.engine.soundness import Soundness
 from pknd.storage.store.engine.writer import GroupWriter
 from pknd.storage.store.errors import translated
 from pknd.storage.store.index import index
-from pknd.storage.store.index.embeddings import has_waiting
-from pknd.storage.store.index.unread_feed import UnreadFeed, has_unread
-from pknd.storage.store.news.arrivals import ArrivalFeed
 from pknd.storage.store.pause import Pause
 from pknd.storage.store.records.row_feed import RowFeed
 
@@ -81,9 +79,7 @@ class Store:
             self._maintenance,
         )
         self.rows = RowFeed(connection)
-        self.arrivals = ArrivalFeed(connection)
-        self.unread = UnreadFeed(connection, has_unread)
-        self.unembedded = UnreadFeed(connection, has_waiting)
+        self.changes = Changes(connection)
         self.pause = Pause(self.write)
         self._daily: Future[Path] | None = None
         self._checked_bytes = checked_bytes
@@ -96,6 +92,7 @@ class Store:
             before_commit=self.rows.before_commit,
             undone=self.rows.failed,
             after_commit=self._committed,
+            announce=self.changes.announce,
             when_idle=self._when_idle,
         )
 
@@ -117,11 +114,6 @@ class Store:
             if isinstance(error, sqlite3.Error | OSError):
                 raise translated(error, home / DATABASE_NAME) from error
             raise
-
-    @property
-    def commits(self) -> int:
-        """Number of commits since the store was opened."""
-        return self._writer.commits
 
     async def write(self, work: Work[T], *, large: bool = False) -> T:
         """Run `work` in the writer's thread, and return its result once it is on disk.
@@ -224,11 +216,9 @@ class Store:
         self._connection.close()
         self._pages.close()
 
-    def _committed(self) -> float | None:
+    def _committed(self, is_commit: bool) -> float | None:
         self.rows.after_commit()
-        self.arrivals.after_commit()
-        self.unread.after_commit()
-        self.unembedded.after_commit()
+        self.changes.collect(is_commit=is_commit)
         return IDLE_SECONDS
 
     def _when_idle(self) -> float | None:

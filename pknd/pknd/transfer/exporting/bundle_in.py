@@ -57,13 +57,11 @@ class BundleImport:
         people: CurrentView,
         *,
         take: Take,
-        arrived: Callable[[Taken], Awaitable[None]],
         has_room: Callable[[], Awaitable[bool]],
     ) -> None:
         self._env = env
         self._people = people
         self._take = take
-        self._arrived = arrived
         self._has_room = has_room
 
     async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
@@ -90,7 +88,6 @@ class BundleImport:
                         known += len(taken.known)
                         _count_refused(refused, taken, given)
                         await contents.expect([*(one.id for one in taken.added), *taken.known])
-                        await self._arrived(taken)
                 if batch.contents:
                     rows, without_room = await contents.take(batch.contents, has_room=await self._has_room())
                     complete += len(rows)

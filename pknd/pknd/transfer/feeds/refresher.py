@@ -15,7 +15,6 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
-from pknd.base.wakeup import Wakeup
 from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import web_address
@@ -25,6 +24,7 @@ from pknd.library.publishing.publisher import Made, Publisher
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.sources.feeds import (
     StoredEntry,
     StoredFeed,
@@ -81,7 +81,6 @@ class Refresher:
         self._reader = reader
         self._online = online
         self._hosts: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self.wakeup = Wakeup()
 
     @property
     def every(self) -> int:
@@ -94,13 +93,14 @@ class Refresher:
 
     async def run(self) -> None:
         """Look at each feed when it is due, as long as the daemon runs."""
+        added = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
             await self._keep_marked()
             now = self._env.now()
             due = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]
             if due:
                 await self.look_at(due)
-            await self.wakeup.wait(_LOOK_AGAIN_SECONDS)
+            await added.wait(_LOOK_AGAIN_SECONDS)
 
     async def look_at(
         self, feeds: Sequence[StoredFeed], told: Callable[[Looked], None] = lambda looked: None

@@ -225,7 +225,6 @@ class FeedService:
             ]
 
         written = await self._env.store.write(work)
-        self._refresher.wakeup.set()
         counts = await self._env.store.read(entry_counts)
         return AddedFeeds(
             tuple(self._shape(feed, 0) for feed, is_new in written if is_new),

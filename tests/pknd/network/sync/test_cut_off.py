@@ -24,7 +24,7 @@ async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_dis
                 await until_read(ben, "First")
                 # No other record of Ann's may be taken for the note below.
                 await until_state_is_kept(ann, ben)
-                daemon.network.records_came.add(lambda taken: heard.extend(one.kind for one in taken.added))
+                sync.received.add(lambda taken, _: heard.extend(one.kind for one in taken.added))
                 await until("Ben to rest", lambda: not sync._keeping)
                 busy = asyncio.create_task(ben.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
                 await write(ann, "Last", "public")

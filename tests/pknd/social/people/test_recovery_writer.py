@@ -18,6 +18,7 @@ from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.trust.own_circles import TRUSTED, current_epoch
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
@@ -48,11 +49,11 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
     running = asyncio.ensure_future(writer.run())
     try:
         await store.write(lambda db: opinion(db, BUSY_DAY))
-        writer.changed()
+        store.changes.tell(Topic.PEOPLE)
         await asyncio.wait({running}, timeout=1.5)
         assert written.empty()
         epoch, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
-        writer.changed()
+        store.changes.tell(Topic.PEOPLE)
         async with asyncio.timeout(20):
             [record] = await written.get()
     finally:

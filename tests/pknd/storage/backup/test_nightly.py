@@ -14,6 +14,7 @@ from pknd.storage.backup.envelope import read_header
 from pknd.storage.backup.nightly import last_night
 from pknd.storage.backup.rotation import KEPT, add_backup
 from pknd.storage.home import Home
+from pknd.storage.store.changes import Topic
 from tests.support.inside import Inside, until_so
 
 DAY = 86_400_000
@@ -39,13 +40,13 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         await anna.config.set("backup_folder", str(folder))
         await until_so("the missing folder to be told", made, (0, True))
         folder.mkdir()
-        daemon.storage.backups.wakeup.set()
+        anna.env.store.changes.tell(Topic.SETTINGS)
         await until_so("the first backup", made, (1, False))
         # The backup's program names its file by the machine's clock, to the second.
         [first] = folder.iterdir()
         first.rename(first.with_name(f"{first.name.rpartition('-')[0]}-20200101T000000Z.backup"))
         anna.offset = DAY
-        daemon.storage.backups.wakeup.set()
+        anna.env.store.changes.tell(Topic.SETTINGS)
         await until_so("the next night's backup", made, (2, False))
     with max(folder.iterdir()).open("rb") as file:
         assert read_header(file).author == anna.env.keys.author

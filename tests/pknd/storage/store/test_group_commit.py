@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import asyncio
 import sqlite3
 import threading
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.engine.writer import MOST_WAITING_WRITES
 from pknd.storage.store.store import Store
 
@@ -28,7 +30,7 @@ def keys(db: sqlite3.Connection) -> set[str]:
 async def test_many_writes_share_few_transactions_and_all_are_there(store: Store) -> None:
     names = [f"k{number}" for number in range(1000)]
     assert await asyncio.gather(*(store.write(setting(name)) for name in names)) == names
-    assert store.commits <= 20
+    assert store.changes.count(Topic.COMMITS) <= 20
     assert await store.read(keys) == set(names)
 
 
@@ -43,10 +45,10 @@ async def test_a_result_comes_only_after_its_commit(store: Store) -> None:
     await asyncio.to_thread(began.wait, 10)
     sharing = [asyncio.create_task(store.write(setting(f"k{number}"))) for number in range(5)]
     await asyncio.sleep(0)
-    before = store.commits
+    before = store.changes.count(Topic.COMMITS)
     go_on.set()
     await asyncio.gather(first, *sharing)
-    assert store.commits - before == 2
+    assert store.changes.count(Topic.COMMITS) - before == 2
     # Another process sees what was acknowledged.
     with sqlite3.connect(store.path) as other:
         assert keys(other) == {f"k{number}" for number in range(5)}
@@ -157,6 +159,7 @@ async def test_readers_cannot_write_and_see_one_snapshot(store: Store) -> None:
 
 
 async def test_large_work_keeps_its_turn_and_shares_no_transaction(store: Store) -> None:
-    before = store.commits
-    writes = [store.write(lambda _: store.commits - before, large=large) for large in (False, True, False)]
+    before, turns = store.changes.count(Topic.COMMITS), itertools.count()
+    writes = [store.write(lambda _: next(turns), large=large) for large in (False, True, False)]
     assert await asyncio.gather(*writes) == [0, 1, 2]
+    assert store.changes.count(Topic.COMMITS) - before == 3

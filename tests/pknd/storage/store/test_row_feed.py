@@ -13,6 +13,7 @@ import pytest
 from pkn_protocol.reconciliation.rows import RowSum
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.sync.facts import RowName
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.forgetting import forget_blocked
 from pknd.storage.store.records.ingest import ingest
@@ -40,14 +41,11 @@ class Follower:
         self.rows: dict[RowName, RowSum] = {}
         self.even: dict[RowName, bool] = {}
         self.version = 0
-        self.floors = 0
         store.rows.watch(self.hear, lambda: comparison_instant(NOW))
 
     def hear(self, news: RowNews) -> None:
-        if news.rows:
-            assert news.version == self.version + 1
-            self.version = news.version
-        self.floors += news.floors
+        assert news.version == self.version + 1
+        self.version = news.version
         for change in news.rows:
             assert change.old == self.rows.get(change.name)
             self.even[change.name] = change.even
@@ -91,7 +89,7 @@ async def test_news_tell_all_that_happens_to_rows(store: Store, seed: int) -> No
         if chance.random() < 0.2:
             assert follower.rows == await store.read(rows_in), f"seed {seed}, step {number}"
     assert follower.rows == await store.read(rows_in), f"seed {seed}"
-    assert follower.floors == 1
+    assert store.changes.count(Topic.FLOORS) == 1
     assert await store.read(store.rows.version_of) == follower.version
 
 

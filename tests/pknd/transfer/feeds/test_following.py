@@ -23,6 +23,7 @@ from pkn_protocol.control.remarks import ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
+from pknd.storage.store.changes import Topic
 from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -135,7 +136,7 @@ async def test_entries_expire_unless_somebody_wants_them(
         await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
         before = await entries_of(daemon)
         await daemon.library.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
-        daemon.transfer.refresher.wakeup.set()
+        ann.env.store.changes.tell(Topic.FEEDS)
 
         async def expires() -> int | None:
             return (await daemon.library.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires

@@ -15,6 +15,7 @@ from pknd.formats.embedding.models import PUBLISHED, ModelError, fingerprint
 from pknd.library.search.meaning.indexer import embed_some
 from pknd.library.search.meaning.model import LOAD_SECONDS, Model
 from pknd.library.search.meaning.ranking import Question
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
 
@@ -34,7 +35,7 @@ class Session:
         self._store = store
         self._proxy = proxy
         self._has_room = has_room
-        self._work, self._retry = Wakeup(), Wakeup()
+        self._work, self._retry = store.changes.wakeup(Topic.UNEMBEDDED), Wakeup()
         self._pause = _FIRST_PAUSE_SECONDS
         self._failure: ModelError | None = None
         self._settled = asyncio.Event()
@@ -48,7 +49,6 @@ class Session:
             (self._retry if self.model is None else self._work).set()
 
     async def run(self) -> None:
-        self._store.unembedded.watch(self._work.set)
         while True:
             try:
                 await self._use(await self._folder())

@@ -49,10 +49,10 @@ class Job:
 class GroupWriter:
     """The owner of the writer's connection. It refuses all work once damage is known.
 
-    The callbacks run in the writer's thread:
+    `announce` runs in the event loop before results are delivered. The others run in the writer's thread:
     - `before_commit` ends each group's transaction, and `undone` follows if that fails.
-    - `after_commit` runs before results are delivered. It returns the seconds until `when_idle`, or None.
-    - `when_idle` returns the same, and first runs at the start.
+    - `after_commit` follows a commit, or with False an `alone` job. It returns the seconds until `when_idle`.
+    - `when_idle` returns the same or None, and first runs at the start.
     """
 
     def __init__(
@@ -62,15 +62,16 @@ class GroupWriter:
         *,
         before_commit: Callable[[], None],
         undone: Callable[[], None],
-        after_commit: Callable[[], float | None],
+        after_commit: Callable[[bool], float | None],
+        announce: Callable[[], None],
         when_idle: Callable[[], float | None],
     ) -> None:
-        self.commits = 0
         self._connection = connection
         self._soundness = soundness
         self._before_commit = before_commit
         self._undone = undone
         self._after_commit = after_commit
+        self._announce = announce
         self._when_idle = when_idle
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
         self._room = asyncio.Semaphore(MOST_WAITING_WRITES)
@@ -151,6 +152,7 @@ class GroupWriter:
 
     def _settle(self, jobs: list[Job]) -> None:
         def settle() -> None:
+            self._announce()
             for job in jobs:
                 job.settle()
 
@@ -164,7 +166,7 @@ class GroupWriter:
             job.result = job.work(self._connection)
         except Exception as error:
             job.error = self._soundness.translated(error)
-        self._idle_after = self._after_commit()
+        self._idle_after = self._after_commit(False)
 
     def _commit_together(self, jobs: list[Job]) -> None:
         connection = self._connection
@@ -189,8 +191,7 @@ class GroupWriter:
             if connection.in_transaction:
                 with contextlib.suppress(sqlite3.Error):
                     connection.execute("ROLLBACK")
-        self.commits += 1
-        self._idle_after = self._after_commit()
+        self._idle_after = self._after_commit(True)
 
     def _run(self, job: Job) -> None:
         """Run one job of a group in a savepoint.

@@ -6,11 +6,10 @@ Rowids cannot give the order, since SQLite reuses the newest one after a deletio
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
-from pknd.base.threads import from_any_thread
 from pknd.storage.store.rows import insert_rows
 
 
@@ -62,23 +61,3 @@ def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came
 def forget_arrivals(db: sqlite3.Connection, upto: int) -> None:
     """Drop the checked arrivals through `upto`."""
     db.execute("DELETE FROM arrival WHERE seq <= ?", (upto,))
-
-
-class ArrivalFeed:
-    """Notifier of commits that bring items. `after_commit` runs in the writer's thread."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
-        self._told = last_arrival(connection)
-        self._tell: Callable[[], None] | None = None
-
-    def watch(self, listener: Callable[[], None]) -> None:
-        """Call `listener` in this event loop after each commit that brought items."""
-        self._tell = from_any_thread(listener)
-
-    def after_commit(self) -> None:
-        last = last_arrival(self._connection)
-        if last != self._told:
-            self._told = last
-            if self._tell is not None:
-                self._tell()

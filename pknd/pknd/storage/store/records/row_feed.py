@@ -23,7 +23,6 @@ _PAUSE_SECONDS = 0.004
 
 _NOTES = (
     "CREATE TEMP TABLE row_before (scope, author, period, count, value, PRIMARY KEY (scope, author, period))",
-    "CREATE TEMP TABLE floor_touched (author PRIMARY KEY)",
     # BEFORE INSERT, since OR REPLACE deletes without a trigger. Conditions replace OR IGNORE, which the
     # triggering statement would override.
     """CREATE TEMP TRIGGER row_inserted BEFORE INSERT ON main.period_sum
@@ -42,12 +41,6 @@ _NOTES = (
         WHEN NOT EXISTS (SELECT 1 FROM row_before
                          WHERE (scope, author, period) = (OLD.scope, OLD.author, OLD.period))
         BEGIN INSERT INTO row_before VALUES (OLD.scope, OLD.author, OLD.period, OLD.count, OLD.value); END""",
-    """CREATE TEMP TRIGGER floor_raised BEFORE INSERT ON main.floor
-        WHEN NOT EXISTS (SELECT 1 FROM floor_touched WHERE author = NEW.author)
-        BEGIN INSERT INTO floor_touched VALUES (NEW.author); END""",
-    """CREATE TEMP TRIGGER floor_lifted BEFORE DELETE ON main.floor
-        WHEN NOT EXISTS (SELECT 1 FROM floor_touched WHERE author = OLD.author)
-        BEGIN INSERT INTO floor_touched VALUES (OLD.author); END""",
 )
 
 
@@ -57,7 +50,6 @@ class RowNews:
 
     version: int
     rows: tuple[RowChange, ...]
-    floors: bool
 
 
 class RowFeed:
@@ -75,7 +67,7 @@ class RowFeed:
         self._at: Callable[[], int] = int
 
     def watch(self, listener: Callable[[RowNews], None], at: Callable[[], int]) -> None:
-        """Call `listener` in this event loop after each commit that changed rows or floors; `at` gives the
+        """Call `listener` in this event loop after each commit that changed rows; `at` gives the
         instant (ms) that comparisons name now."""
         loop = asyncio.get_running_loop()
 
@@ -93,15 +85,12 @@ class RowFeed:
             " FROM temp.row_before AS b LEFT JOIN main.period_sum AS s"
             " ON (s.scope, s.author, s.period) = (b.scope, b.author, b.period)"
         ).fetchall()
-        floors = db.execute("SELECT 1 FROM temp.floor_touched LIMIT 1").fetchone() is not None
         if touched:
             db.execute("DELETE FROM temp.row_before")
             self._begun += 1
-        if floors:
-            db.execute("DELETE FROM temp.floor_touched")
-        if self._tell is not None and (touched or floors):
-            at = self._at()
-            self._news = RowNews(self._begun, tuple(_change(db, row, at) for row in touched), floors)
+            if self._tell is not None:
+                at = self._at()
+                self._news = RowNews(self._begun, tuple(_change(db, row, at) for row in touched))
 
     def after_commit(self) -> None:
         self._done = self._begun

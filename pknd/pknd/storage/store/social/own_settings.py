@@ -1,24 +1,14 @@
-"""The `setting` records that the user's devices share, and notice of changes in the tables behind them."""
+"""The `setting` records that the user's devices share."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable
 from typing import NamedTuple
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.settings import PETNAME, TRUST, OwnSetting, own_setting
 from pknd.storage.store.records.removed_devices import is_void, removed_devices
-
-_CHANGES = (
-    *(f"{change} ON {table}" for change in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
-    "INSERT ON epoch",
-    "INSERT ON device_retraction",
-    "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'",
-    "INSERT ON peer WHEN new.author IN (SELECT author FROM near)",
-    "UPDATE ON peer WHEN new.addresses <> old.addresses AND new.author IN (SELECT author FROM near)",
-)
 
 
 class HeldSetting(NamedTuple):
@@ -73,20 +63,3 @@ def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> lis
         elif setting.topic == PETNAME:
             db.execute("UPDATE person SET petname = NULL WHERE lower(hex(author)) = ?", (setting.name,))
     return void
-
-
-def watch_own_state(db: sqlite3.Connection, changed: Callable[[], object]) -> None:
-    """Call `changed` in the writer's thread, before the commit, whenever a part of the own state is written.
-
-    A call beside each write could be forgotten, and the other devices would miss that change.
-    """
-
-    def tell() -> None:
-        changed()
-
-    db.create_function("own_state_changed", 0, tell)
-    for number, change in enumerate(_CHANGES):
-        db.execute(
-            f"CREATE TEMP TRIGGER IF NOT EXISTS own_state_{number} AFTER {change}"
-            " BEGIN SELECT own_state_changed(); END"
-        )

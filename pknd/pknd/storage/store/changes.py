@@ -1,0 +1,127 @@
+"""Announcement of changes by topic. Each loop names its topics, so no writer has to know who waits."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import Counter, deque
+from collections.abc import Awaitable, Callable
+from enum import IntEnum, auto
+from weakref import WeakSet
+
+from pkn_protocol.records.model import ITEM_KINDS
+from pknd.base.wakeup import Wakeup
+from pknd.storage.store.records.lookup import OWNER
+
+
+class Topic(IntEnum):
+    COMMITS = auto()
+    """Any commit."""
+    ITEMS = auto()
+    """A new version of any item."""
+    OWN_ITEMS = auto()
+    """A new version that the user wrote, on any device."""
+    REMARKS = auto()
+    """A new record that is no item, such as a comment or a retraction."""
+    FLOORS = auto()
+    ARRIVALS = auto()
+    """An item or comment that may be news."""
+    NEWS = auto()
+    UNINDEXED = auto()
+    """A text or comment that the index has yet to read."""
+    UNEMBEDDED = auto()
+    FEEDS = auto()
+    OWN_STATE = auto()
+    """Trust, keys, names or addresses, which the user's devices share."""
+
+    # No table holds the following. The service that holds each one calls `tell`.
+    PEOPLE = auto()
+    """The view of people and circles was read again."""
+    SETTINGS = auto()
+    CONNECTIONS = auto()
+    """A peer has connected."""
+    PORT = auto()
+    """The router has opened or closed the port."""
+    SYNC = auto()
+    """Sync has taken a step, and may have caught up."""
+
+
+_IS_ITEM = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
+_IS_NEAR = "new.author IN (SELECT author FROM near)"
+_OWNER = f"(SELECT value FROM setting WHERE key = '{OWNER}')"  # noqa: S608
+_TRIGGERS: dict[Topic, tuple[str, ...]] = {
+    Topic.ITEMS: (f"INSERT ON record WHEN {_IS_ITEM}",),
+    Topic.OWN_ITEMS: (f"INSERT ON record WHEN {_IS_ITEM} AND new.author = {_OWNER}",),
+    Topic.REMARKS: (f"INSERT ON record WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})",),
+    Topic.FLOORS: ("INSERT ON floor", "DELETE ON floor"),
+    Topic.ARRIVALS: ("INSERT ON arrival",),
+    Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
+    Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
+    Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
+    Topic.FEEDS: ("INSERT ON feed",),
+    Topic.OWN_STATE: (
+        *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
+        "INSERT ON epoch",
+        "INSERT ON device_retraction",
+        "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'",
+        f"INSERT ON peer WHEN {_IS_NEAR}",
+        f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
+    ),
+}
+"""The writes that change each topic. Their marks are part of the transaction, so a rollback undoes them."""
+
+
+class Changes:
+    """The topics of one store. `collect` runs in the writer's thread, and all else in the event loop."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        self._committed: deque[Topic] = deque()
+        self._counts: Counter[Topic] = Counter()
+        self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
+        connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
+        for topic, writes in _TRIGGERS.items():
+            connection.execute("INSERT INTO topic VALUES (?, 0)", (topic,))
+            for number, write in enumerate(writes):
+                connection.execute(
+                    f"CREATE TEMP TRIGGER topic_{topic}_{number} AFTER {write} BEGIN"  # noqa: S608
+                    f" UPDATE topic SET is_changed = 1 WHERE number = {topic} AND NOT is_changed; END"
+                )
+
+    def wakeup(self, *topics: Topic) -> Wakeup:
+        """Make a wake-up that each change of these topics sets, for as long as the caller keeps it."""
+        wakeup = Wakeup()
+        for topic in topics:
+            self._wakeups[topic].add(wakeup)
+        return wakeup
+
+    def count(self, *topics: Topic) -> int:
+        """Count the changes of these topics since the store was opened."""
+        return sum(self._counts[topic] for topic in topics)
+
+    def tell(self, topic: Topic) -> None:
+        self._counts[topic] += 1
+        for wakeup in self._wakeups[topic]:
+            wakeup.set()
+
+    async def until(
+        self, is_so: Callable[[], Awaitable[bool] | bool], *topics: Topic, seconds: float, gather: float = 0
+    ) -> bool:
+        """Test a condition now and after each change of the topics. Return whether it held in time."""
+        wakeup, loop = self.wakeup(*topics), asyncio.get_running_loop()
+        deadline = loop.time() + seconds
+        while not (answer if isinstance(answer := is_so(), bool) else await answer):
+            if loop.time() >= deadline:
+                return False
+            await wakeup.wait(deadline - loop.time(), gather=gather)
+        return True
+
+    def collect(self, *, is_commit: bool) -> None:
+        """Take the marks of the writes that have just ended."""
+        rows = self._connection.execute("UPDATE topic SET is_changed = 0 WHERE is_changed RETURNING number")
+        self._committed.extend([Topic(number) for (number,) in rows] + [Topic.COMMITS] * is_commit)
+
+    def announce(self) -> None:
+        """Tell of the collected changes. This precedes the return of the writes that made them."""
+        while self._committed:
+            self.tell(self._committed.popleft())
