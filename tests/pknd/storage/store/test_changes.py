@@ -10,11 +10,13 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import OWNER
 from pknd.storage.store.settings import put_setting
-from tests.support.people import Person
-from tests.support.records import NOW
+from tests.support.people import NOW, Person
 from tests.support.settling import settle
 
 OF_RECORDS = (Topic.ITEMS, Topic.OWN_ITEMS, Topic.REMARKS, Topic.FEEDS)
+
+
+BEN = Person("Ben")
 
 
 async def announced(store, work):
@@ -24,12 +26,12 @@ async def announced(store, work):
 
 
 def storing(record):
-    return lambda db: ingest(db, record, now=NOW)
+    return lambda db: (BEN.join(db), ingest(db, record, now=NOW))
 
 
 async def test_a_commit_wakes_the_loops_of_its_topics_and_no_others(store):
-    me, friend = Person("Ann"), Person("Ben")
-    await store.write(lambda db: put_setting(db, OWNER, me.author))
+    me, friend = Person("Ann"), BEN
+    await store.write(lambda db: (me.join(db), friend.join(db), put_setting(db, OWNER, me.author)))
     note = friend.note("Nettles")
     assert await announced(store, storing(note)) == {Topic.ITEMS}
     assert await announced(store, storing(note)) == set()
@@ -39,7 +41,7 @@ async def test_a_commit_wakes_the_loops_of_its_topics_and_no_others(store):
 
 async def test_work_that_is_undone_announces_nothing(store):
     def fail(db):
-        ingest(db, Person("Ben").note("Nettles"), now=NOW)
+        storing(BEN.note("Nettles"))(db)
         raise ValueError
 
     assert await announced(store, fail) == set()
@@ -50,7 +52,7 @@ async def test_work_that_is_undone_announces_nothing(store):
 
 async def test_a_write_is_announced_after_its_caller_is_cancelled(store):
     wakeup = store.changes.wakeup(Topic.ITEMS)
-    writing = asyncio.create_task(store.write(storing(Person("Ben").note("Nettles"))))
+    writing = asyncio.create_task(store.write(storing(BEN.note("Nettles"))))
     await asyncio.sleep(0)
     writing.cancel()
     await settle()
@@ -59,13 +61,16 @@ async def test_a_write_is_announced_after_its_caller_is_cancelled(store):
 
 async def test_a_wait_ends_with_the_change_or_at_its_deadline(store):
     def has_note():
-        return store.read(lambda db: db.execute("SELECT 1 FROM record").fetchone() is not None)
+        return store.read(
+            lambda db: db.execute("SELECT 1 FROM record WHERE kind = 'note'").fetchone() is not None
+        )
 
     short, long = (
-        asyncio.create_task(store.changes.until(has_note, Topic.ITEMS, seconds=seconds)) for seconds in (1, 600)
+        asyncio.create_task(store.changes.until(has_note, Topic.ITEMS, seconds=seconds))
+        for seconds in (1, 600)
     )
     await settle()
     assert (short.result(), long.done()) == (False, False)
-    await store.write(storing(Person("Ben").note("Nettles")))
+    await store.write(storing(BEN.note("Nettles")))
     await settle()
     assert long.result()
