@@ -154,16 +154,18 @@ class Face:
         phones: PhoneAccess,
         *,
         now: Callable[[], int],
+        random_bytes: Callable[[int], bytes],
         changes: Changes,
     ) -> None:
         self.services = services
         self.gate = gate
         self.phones = phones
         self.now = now
+        self.random_bytes = random_bytes
         self.changes = changes
         self.port = 0
         self.renderer = Renderer()
-        self.pending = PendingFiles()
+        self.pending = PendingFiles(random_bytes)
         self._saved: dict[str, dict[str, Any]] = {}
         self._near: tuple[int, Near] | None = None
         self._templates = Environment(

@@ -73,7 +73,14 @@ class WebInterface:
         from pknd.faces.web.server import application
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
-        face = Face(self._services(), gate, self.phones, now=self._env.now, changes=self._env.store.changes)
+        face = Face(
+            self._services(),
+            gate,
+            self.phones,
+            now=self._env.now,
+            random_bytes=self._env.random_bytes,
+            changes=self._env.store.changes,
+        )
         await asyncio.to_thread(face.prepare)
         stored = await self._env.store.read(lambda db: get_setting(db, _PORT))
         known = int.from_bytes(stored or b"", "big")

@@ -6,8 +6,7 @@ form names them by their keys.
 
 from __future__ import annotations
 
-import secrets  # noqa: TID251
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from shutil import copyfileobj, rmtree
 from tempfile import TemporaryDirectory
@@ -36,7 +35,8 @@ class PendingFile:
 class PendingFiles:
     """The waiting files, in a temporary folder. All methods but `get` block."""
 
-    def __init__(self) -> None:
+    def __init__(self, random_bytes: Callable[[int], bytes]) -> None:
+        self._random_bytes = random_bytes
         self._folder: TemporaryDirectory[str] | None = None
         self._files: dict[str, PendingFile] = {}
         self._lock = Lock()
@@ -46,7 +46,7 @@ class PendingFiles:
 
     def add(self, given_name: str, content: IO[bytes], taken: Collection[str]) -> PendingFile:
         """Keep a file, under a name that is not `taken`."""
-        key, name = secrets.token_hex(8), _unique(PureWindowsPath(given_name).name or "file", taken)
+        key, name = self._random_bytes(8).hex(), _unique(PureWindowsPath(given_name).name or "file", taken)
         with self._lock:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import secrets  # noqa: TID251
 
 from aiohttp import web
 from markupsafe import Markup
@@ -118,7 +117,7 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
     if item.text is None or item.text.strip() == item.title:
         return None
     # No text can know the mark, so an embedded note cannot tick the tasks around it.
-    mark = secrets.token_hex(8)
+    mark = face.random_bytes(8).hex()
     if item.media_type == "text/markdown":
         markup = await face.renderer.markdown(item.text, item.title, tasks=mark if may_tick(item) else "")
     else:
