@@ -27,9 +27,10 @@ from pknd.library.search.local import statistics_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.index import index, runs
-from pknd.storage.store.index.index import IndexReader, add_terms
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.scores import Matches
+from tests.support.indexing import add_terms
 
 DOCUMENTS = 100_000
 MANY = 1_000_000

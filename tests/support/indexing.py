@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from bench.payloads import text_payload
 from pkn_protocol.records.ids import Cid
@@ -11,6 +11,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search.texts import TextOf
+from pknd.storage.store.index.index import _add
+from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import Held
 from tests.support.people import NOW, Person
 
@@ -44,3 +46,9 @@ def written(person: Person, number: int, text: str, kind: str, tags: tuple[str, 
     return person.record(
         "note", Item(f"Note {number} on C#", tags, "en", "", sketch, payload), time=NOW - number
     )
+
+
+def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: Sequence[str]) -> None:
+    """Index documents that have no records by their terms. `langs` are their language tags."""
+    heads = [(one.doc, one.length, one.public, lang) for one, lang in zip(documents, langs, strict=True)]
+    _add(db, heads, postings_of(documents))

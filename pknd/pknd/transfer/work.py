@@ -25,7 +25,7 @@ from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_in import BundleImport, bundles_in
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.wide_audiences import with_too_wide
+from pknd.transfer.importing.left_behind import with_too_wide
 
 
 class LongWork:

@@ -1,6 +1,6 @@
 """Comments that the search index has not read yet (SPEC, On disk, Postings).
 
-Triggers note them in table `unread_comment` (`pknd.storage.store.migrations.m10_comments`).
+Triggers note them in table `unread_comment` (`pknd.storage.store.migrations.sql_only`).
 """
 
 from __future__ import annotations

@@ -43,8 +43,8 @@ from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.left_behind import with_too_wide
 from pknd.transfer.importing.placing import is_unasked
-from pknd.transfer.importing.wide_audiences import with_too_wide
 
 
 class Folders:

@@ -7,6 +7,7 @@ is stored.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -31,7 +32,6 @@ from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.relinking import targets_of
-from pknd.transfer.importing.signing_order import signing_order
 from pknd.transfer.importing.survey import Survey, failure
 
 BATCH = 256
@@ -219,3 +219,39 @@ class BatchWriter:
 def _no_room(error: DomainError) -> DomainError:
     """Word the error for each file that was not imported."""
     return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
+
+
+def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
+    """Order files so that a link's target is signed before the link. `links` has the targets of each file.
+
+    An item's id is the digest of its first version. Notes that link in a cycle must use handles instead,
+    which earlier releases do not read. This order needs few of them.
+    """
+    waiting = {
+        number: {to for to in targets if to in links and to != number}
+        for number, targets in links.items()
+        if targets
+    }
+    linked_by: dict[object, list[int]] = {}
+    for number, targets in waiting.items():
+        for target in targets:
+            linked_by.setdefault(target, []).append(number)
+    # The first of a cycle is the one that most wait for.
+    wanted = sorted(
+        (number for number in waiting if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
+    )
+    ready = deque(number for number in links if not waiting.get(number))
+    ordered: dict[int, None] = {}
+    first = iter(wanted)
+    while len(ordered) < len(links):
+        if not ready:
+            ready.append(next(number for number in first if number not in ordered))
+        number = ready.popleft()
+        if number in ordered:
+            continue
+        ordered[number] = None
+        for other in linked_by.get(number, ()):
+            waiting[other].discard(number)
+            if not waiting[other] and other not in ordered:
+                ready.append(other)
+    return list(ordered)

@@ -13,7 +13,7 @@ from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
-from pknd.transfer.importing.known_notes import settle_keys
+from pknd.transfer.importing.known_entries import settle_keys
 from pknd.transfer.importing.unfolded import Export, Unfolded
 
 _STEP_SECONDS = 0.2

@@ -41,14 +41,13 @@ from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
-from pknd.transfer.importing.left_behind import leave_notices, replaced_versions
+from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, begin_survey, failure
 from pknd.transfer.importing.unfolded import Unfolded
-from pknd.transfer.importing.wide_audiences import left_for
 from pknd.transfer.importing.withheld import kept_narrow, withheld_files
 
 _READ_AT_ONCE = 128

@@ -6,13 +6,16 @@ when that moves, and otherwise stays where people have put it.
 
 from __future__ import annotations
 
+import json
 import os
 import sqlite3
 from collections import Counter
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
+from hashlib import blake2b
 from pathlib import Path
+from typing import NamedTuple
 
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.records.ids import Cid
@@ -28,12 +31,34 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, versions
 from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.trees import TreeReader
-from pknd.storage.store.sources.import_tops import ImportTop, import_top, put_import_top
+from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.source_files import places_below
 from pknd.transfer.importing.survey import Survey
 
 _Groups = Mapping[tuple[Path, str], Mapping[int, Plan]]
 """Plans by their folder on the disk and their audience."""
+
+
+class ImportTop(NamedTuple):
+    """Folder imported for `audience` into the tree's folder `into`, and whether its names are shared."""
+
+    shares_names: bool
+    audience: str
+    into: str
+
+
+def import_top(db: sqlite3.Connection, path: Path) -> ImportTop | None:
+    value = get_setting(db, _setting_key(path))
+    return None if value is None else ImportTop(*json.loads(value))
+
+
+def put_import_top(db: sqlite3.Connection, path: Path, top: ImportTop) -> None:
+    put_setting(db, _setting_key(path), json.dumps(top).encode())
+
+
+def _setting_key(path: Path) -> str:
+    # A hash, since a retraction leaves no path behind.
+    return "import-top:" + blake2b(os.fsencode(path), digest_size=16).hexdigest()
 
 
 @dataclass(slots=True)

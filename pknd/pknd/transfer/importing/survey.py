@@ -50,10 +50,9 @@ from pknd.storage.store.sources.source_files import (
     was_retracted,
 )
 from pknd.storage.store.sources.standalone import is_standalone
-from pknd.transfer.importing.earlier_attachments import shown_before
 from pknd.transfer.importing.kept_contents import KeptContents
-from pknd.transfer.importing.known_bookmarks import KnownBookmarks
-from pknd.transfer.importing.left_out_notes import links_of_left_out
+from pknd.transfer.importing.known_entries import KnownBookmarks
+from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 

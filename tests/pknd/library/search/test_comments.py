@@ -6,7 +6,6 @@ import sqlite3
 from collections.abc import Mapping
 
 import pytest
-from sqlite_utils import Database
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
@@ -17,7 +16,7 @@ from pknd.library.search.local import local_query, search, statistics_of
 from pknd.library.search.unread_comments import put_comments, unread_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
-from pknd.storage.store.migrations.m10_comments import comment_words
+from pknd.storage.store.migrations.sql_only import COMMENT_WORDS
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW, Person
@@ -122,7 +121,8 @@ def test_an_older_home_has_its_comments_read_once(
     db.execute("DELETE FROM recent_posting")
     near = {anna: 1, bruno: 1}
     assert found(db, "turbulence", near) == {}
-    comment_words(Database(db))
+    for statement in COMMENT_WORDS:
+        db.execute(statement)
     read(db)
     assert list(found(db, "turbulence", near)) == [question.id]
     assert unread_comments(db) == []

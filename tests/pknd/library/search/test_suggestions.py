@@ -15,11 +15,12 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search.suggestions import suggestions, unknown_words
 from pknd.storage.store.index import index, runs
-from pknd.storage.store.index.index import IndexReader, add_terms
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter, Held
 from pknd.storage.store.social.people import set_opinion
+from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
 
 

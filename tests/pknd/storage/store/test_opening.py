@@ -41,7 +41,7 @@ from pknd.storage.store.errors import (
     StoreTooNew,
     StoreUnreadable,
 )
-from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, add_terms
+from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.runs import drop_documents
 from pknd.storage.store.migrations import schema
@@ -49,6 +49,7 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
 from tests.support.homes import garbage
+from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
 
 

@@ -131,12 +131,6 @@ def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list
     return lengths, [postings_of_sketches(found, decoded.entries), postings_of(named)]
 
 
-def add_terms(db: sqlite3.Connection, documents: Sequence[IndexedTerms], langs: Sequence[str]) -> None:
-    """Make documents findable by their terms; `langs` are their language tags."""
-    heads = [(one.doc, one.length, one.public, lang) for one, lang in zip(documents, langs, strict=True)]
-    _add(db, heads, postings_of(documents))
-
-
 def _add(
     db: sqlite3.Connection, heads: Sequence[_Head], postings: Postings, *, whole: Sequence[int] = ()
 ) -> None:

@@ -14,30 +14,18 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import counted_sketch
 from pknd.storage.store.index.index import NewDocument, add_documents, remove_document, tidy_now
+from pknd.storage.store.migrations import sql_only
 from pknd.storage.store.migrations.m06_index import term_vectors, whole_texts
-from pknd.storage.store.migrations.m07_imports import imports
-from pknd.storage.store.migrations.m08_people import own_settings, people
 from pknd.storage.store.migrations.m09_remarks import remarks
-from pknd.storage.store.migrations.m10_comments import comment_words
-from pknd.storage.store.migrations.m12_invitations import invitations
-from pknd.storage.store.migrations.m13_feeds import feeds, served_feeds
-from pknd.storage.store.migrations.m14_folders import folders
 from pknd.storage.store.migrations.m16_web_pages import web_pages
-from pknd.storage.store.migrations.m17_removed_devices import removed_devices
-from pknd.storage.store.migrations.m19_large_homes import large_homes
 from pknd.storage.store.migrations.m21_handles import handles
 from pknd.storage.store.migrations.m22_document_texts import document_texts
 from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
-from pknd.storage.store.migrations.m24_circle_invitations import circle_invitations
-from pknd.storage.store.migrations.m25_circle_work import circle_work
 from pknd.storage.store.migrations.m26_author_totals import author_totals
-from pknd.storage.store.migrations.m27_teams import teams
 from pknd.storage.store.migrations.m28_places import places
 from pknd.storage.store.migrations.m29_item_names import item_names
 from pknd.storage.store.migrations.m30_words import words
 from pknd.storage.store.migrations.m31_audience_changes import audience_changes
-from pknd.storage.store.migrations.m32_seen_news import seen_news
-from pknd.storage.store.migrations.m33_embeddings import embeddings
 from pknd.storage.store.rows import parts, select_in
 
 MIGRATIONS = Migrations("pkn")
@@ -288,11 +276,18 @@ def sketches_that_no_text_could_show(db: Database) -> None:
         )
 
 
+def _add_sql(name: str, statements: tuple[str, ...]) -> None:
+    @MIGRATIONS(name=name)
+    def migrate(db: Database) -> None:
+        for statement in statements:
+            db.execute(statement)
+
+
 MIGRATIONS(name="0006_whole_texts")(whole_texts)
-MIGRATIONS(name="0007_imports")(imports)
-MIGRATIONS(name="0008_people")(people)
+_add_sql("0007_imports", sql_only.IMPORTS)
+_add_sql("0008_people", sql_only.PEOPLE)
 MIGRATIONS(name="0009_remarks")(remarks)
-MIGRATIONS(name="0010_comment_words")(comment_words)
+_add_sql("0010_comment_words", sql_only.COMMENT_WORDS)
 
 
 @MIGRATIONS(name="0011_media")
@@ -306,25 +301,25 @@ def media(db: Database) -> None:
     )
 
 
-MIGRATIONS(name="0012_invitations")(invitations)
-MIGRATIONS(name="0013_feeds")(feeds)
-MIGRATIONS(name="0014_folders")(folders)
-MIGRATIONS(name="0015_served_feeds")(served_feeds)
+_add_sql("0012_invitations", sql_only.INVITATIONS)
+_add_sql("0013_feeds", sql_only.FEEDS)
+_add_sql("0014_folders", sql_only.FOLDERS)
+_add_sql("0015_served_feeds", sql_only.SERVED_FEEDS)
 MIGRATIONS(name="0016_web_pages")(web_pages)
-MIGRATIONS(name="0017_removed_devices")(removed_devices)
-MIGRATIONS(name="0018_own_settings")(own_settings)
-MIGRATIONS(name="0019_large_homes")(large_homes)
+_add_sql("0017_removed_devices", sql_only.REMOVED_DEVICES)
+_add_sql("0018_own_settings", sql_only.OWN_SETTINGS)
+_add_sql("0019_large_homes", sql_only.LARGE_HOMES)
 MIGRATIONS(name="0020_term_vectors")(term_vectors)
 MIGRATIONS(name="0021_handles")(handles)
 MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
-MIGRATIONS(name="0024_circle_links")(circle_invitations)
-MIGRATIONS(name="0025_circle_work")(circle_work)
+_add_sql("0024_circle_links", sql_only.CIRCLE_INVITATIONS)
+_add_sql("0025_circle_work", sql_only.CIRCLE_WORK)
 MIGRATIONS(name="0026_author_totals")(author_totals)
-MIGRATIONS(name="0027_teams")(teams)
+_add_sql("0027_teams", sql_only.TEAMS)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)
 MIGRATIONS(name="0030_words")(words)
 MIGRATIONS(name="0031_moves")(audience_changes)
-MIGRATIONS(name="0032_seen_news")(seen_news)
-MIGRATIONS(name="0033_embeddings")(embeddings)
+_add_sql("0032_seen_news", sql_only.SEEN_NEWS)
+_add_sql("0033_embeddings", sql_only.EMBEDDINGS)

@@ -16,10 +16,10 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.library.search.local import statistics_of
 from pknd.storage.store.index import recent
-from pknd.storage.store.index.index import add_terms
 from pknd.storage.store.index.postings import IndexedTerms, name_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.ingest import ingest
+from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
 
 MENTIONS = 300

@@ -17,9 +17,10 @@ from pkn_protocol.text.sketch import length_code, length_of_code
 from pknd.library.search.local import statistics_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index import lists, recent, scores
-from pknd.storage.store.index.index import IndexReader, add_terms, remove_document
+from pknd.storage.store.index.index import IndexReader, remove_document
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.scores import Matches
+from tests.support.indexing import add_terms
 
 DOCUMENTS = 100_000
 EVERYWHERE, OFTEN, RARE, RARER = 11, 12, 13, 14

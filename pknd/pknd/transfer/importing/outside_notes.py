@@ -1,22 +1,38 @@
-"""Pictures and attachments that notes of earlier imports show, and that were no items until now."""
+"""Links from notes that are not part of an import: those of earlier imports, and those left out.
+
+They decide who may read the pictures and attachments that are imported now.
+"""
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
+from itertools import chain, islice
+from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.files.clutter import NEVER_TAKEN
+from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.syntax.links import links_of
 from pknd.library.links.file_names import Names
 from pknd.library.links.targets import hrefs_of
+from pknd.library.publishing.attachments import MARKUP
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.files import digest_of
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source, audience_of_source
+
+_MOST_FILES = 20_000
+"""Of one folder that is left out; a cache may have millions."""
+_READ_BYTES = 1024 * 1024
+_OF_PROGRAMS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
 
 
 def shown_before(
@@ -48,3 +64,29 @@ def _as_published(db: sqlite3.Connection, files: BlockFiles, note: Source) -> Ca
         pass
     held = get(db, note.record)
     return None if held is None else stored_text(db, files, held.record)
+
+
+def links_of_left_out(left_out: Iterable[FoundFile], failed: Iterable[Path]) -> Iterator[tuple[Path, str]]:
+    """Yield each link of ignored and failed notes, after the path of its note; blocking."""
+    ignored = (islice(_files(one.path), _MOST_FILES) for one in left_out if one.ignored is not None)
+    for path in chain(failed, chain.from_iterable(ignored)):
+        if path.name.lower().endswith(MARKUP):
+            yield from ((path, href) for href in links_of(_text(path)))
+
+
+def _files(top: Path) -> Iterator[Path]:
+    yield top
+    if top.name not in _OF_PROGRAMS:
+        for folder, folders, names in os.walk(top):
+            folders[:] = [name for name in folders if name not in _OF_PROGRAMS]
+            yield from (Path(folder, name) for name in names)
+
+
+def _text(path: Path) -> str:
+    try:
+        if not path.is_file():
+            return ""
+        with open_regular(path) as file:
+            return file.read(_READ_BYTES).decode("utf-8", "replace")
+    except OSError:
+        return ""

@@ -1,7 +1,8 @@
-"""Notes of programs that export no ids: the earlier item that each of them continues.
+"""Matching of an export's entries that have no ids to the user's existing items.
 
-A note keeps the second in which it was made, but other notes may share it. So two of three must agree
-as well: title, notebook, and most words of the beginning. In doubt there are two items, which loses nothing.
+A bookmark is matched by its URL. A note is matched by the second of its creation. Other notes may share that,
+so two of three must agree as well: title, notebook, and most words of the beginning. In doubt there are two
+items, which loses nothing.
 """
 
 from __future__ import annotations
@@ -10,18 +11,55 @@ import re
 import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.unfolding import NoteFacts, key_of
-from pknd.storage.store.records.lookup import get, versions
-from pknd.storage.store.sources.source_files import sources_below
+from pknd.library.sources.files import ADDED_TO
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row, versions
+from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
 from pknd.transfer.importing.unfolded import Export
 from pknd.transfer.importing.vault_folders import nested_tag
 
 _MOST_COMPARED = 50
 """A program may have made thousands of notes in one second. Then only those of one title are compared."""
+
+
+class KnownBookmarks:
+    """Index of the own bookmarks. The first question reads them all."""
+
+    def __init__(self, me: AuthorId) -> None:
+        self._me = me
+        self._by_address: dict[str, Record] | None = None
+
+    def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
+        """Find the item of an address, once. It counts as unchanged if the export adds nothing to it."""
+        if captured.kind is not ItemKind.BOOKMARK or captured.url is None:
+            return None
+        if self._by_address is None:
+            self._by_address = self._read(db)
+        record = self._by_address.pop(captured.url, None)
+        if record is None or not isinstance(record.body, Item):
+            return None
+        adds = bool(captured.text) or not set(captured.tags) <= set(record.body.tags)
+        return Source(replace(file, digest=ADDED_TO) if adds else file, record.item_id, record.id)
+
+    def _read(self, db: sqlite3.Connection) -> dict[str, Record]:
+        rows = db.execute(
+            "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"  # noqa: S608
+            f" AND {NO_FEED_ENTRY} ORDER BY time",
+            (self._me, ItemKind.BOOKMARK.value),
+        ).fetchall()
+        held = (get_row(db, row) for (row,) in rows)
+        return {
+            one.record.body.url: one.record
+            for one in held
+            if one is not None and isinstance(one.record.body, Item) and one.record.body.url is not None
+        }
 
 
 @value_class
