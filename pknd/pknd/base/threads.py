@@ -43,7 +43,7 @@ def from_any_thread(listener: Callable[[], None]) -> Callable[[], None]:
 
 
 def release_free_memory() -> None:
-    """Give the heap's free pages back to the system. Without glibc only Python's own go back."""
+    """Give the heap's free memory back to the system. Without glibc only Python's own go back."""
     # A single object in the interpreter's caches or free lists keeps an arena of 1 MiB.
     (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()
     gc.collect()

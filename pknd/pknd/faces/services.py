@@ -1,4 +1,4 @@
-"""The services that the socket and the page call.
+"""The services that the socket and the web interface call.
 
 A Protocol stands for a class that this file may not import: one of `transfer`, or one that uses this list.
 All references come as the user typed them; services resolve them. A service refuses with `DomainError`; any
@@ -146,13 +146,13 @@ class FeedsService(Protocol):
 
 
 class BrowserService(Protocol):
-    """The page in the browser."""
+    """The web interface."""
 
     async def open(self) -> str:
-        """Serve the page, and invite one browser by the address that this returns."""
+        """Serve the web interface, and invite one browser by the address that this returns."""
 
     async def shut(self) -> None:
-        """End the page, and forget the browsers that were let in."""
+        """Stop the web interface, and forget the browsers that were let in."""
 
 
 class PhoneService(Protocol):

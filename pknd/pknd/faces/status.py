@@ -60,7 +60,7 @@ class StatusReport:
         self._checks: list[tuple[Check, bool]] = [(backups.alerts, False)]
 
     def add_check(self, check: Check, *, slow: bool = False) -> None:
-        """Add a source of alerts. It runs for each status and first page; a `slow` one for doctor only."""
+        """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""
         self._checks.append((check, slow))
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:

@@ -21,7 +21,7 @@ class HomeUnusable(DomainError):
 
 @value_class
 class Home:
-    """Paths in one home; `folder` is absolute, with links resolved."""
+    """Paths in one home; `folder` is absolute, with symbolic links resolved."""
 
     folder: Path
 

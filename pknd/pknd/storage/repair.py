@@ -129,7 +129,7 @@ def repair(home: Path, *, now: int) -> Repair:
             shutil.copyfile(backup, new)
             found.backup = made_at(backup)
         files = BlockFiles(home / BLOCKS_NAME)
-        # Pages of it are missing, of whichever tables.
+        # SQLite pages of it are missing, of whichever tables.
         found.set_up_as_of_backup = log_problem(database) is not None
         with contextlib.closing(open_database(new)) as target:
             found.from_backup = counts(target).items

@@ -1,1 +1,1 @@
-"""Texts as safe HTML, for the page and for exports."""
+"""Texts as safe HTML, for the web interface and for exports."""

@@ -19,7 +19,7 @@ _DARK_THEME = re.compile(r"""(\btheme["']?\s*:\s*["']?)[\w-]*dark[\w-]*""")
 
 
 def draw(source: str) -> bytes:
-    """Draw a diagram for white paper, at its natural size. Dark pages invert it, which keeps contrasts."""
+    """Draw a diagram for white paper, at its natural size. Dark themes invert it, which keeps contrasts."""
     drawn = mmdr.render(_DARK_THEME.sub(r"\1default", source)).svg()
     svg = etree.fromstring(drawn.encode(), etree.XMLParser(resolve_entities=False))
     if box := svg.get("viewBox", "").replace(",", " ").split():

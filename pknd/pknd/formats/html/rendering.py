@@ -51,7 +51,7 @@ _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=)[^{}\n]{0,200}\}")
 _WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
 _DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
-"""It makes an ordinary link of [[1]], as in pages clipped from Wikipedia."""
+"""It makes an ordinary link of [[1]], as in web pages clipped from Wikipedia."""
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
@@ -250,7 +250,7 @@ def _captions(state: StateCore) -> None:
 
 
 def _alignments(state: StateCore) -> None:
-    """Align columns by an attribute, since the page allows no inline style."""
+    """Align columns by an attribute, since the web interface allows no inline style."""
     for token in state.tokens:
         if token.type in ("th_open", "td_open") and (style := token.attrs.pop("style", None)):
             token.attrs["align"] = str(style).removeprefix("text-align:")

@@ -1,6 +1,6 @@
-"""Foreign HTML made safe for the page.
+"""Foreign HTML made safe for the web interface.
 
-Nothing of it runs, dresses up as the page, or is loaded from the web. Only items and diagrams are pictures.
+Nothing of it runs, imitates the interface, or is loaded from the web. Only items and diagrams are pictures.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ CODE = "hl-"
 """Beginning of the classes that colour code."""
 _CLASSES = (CODE, "callout", "diagram")
 _PREFIX = "text-"
-"""Of ids in texts, so that none is one of the page's own."""
+"""Of ids in texts, so that none is one of the web interface's own."""
 WIDE = "wide"
 _MATH = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",

@@ -1,4 +1,4 @@
-"""Client that fetches one web address within limits: pages for bookmarks, and feeds.
+"""Client that fetches one web address within limits: web pages for bookmarks, and feeds.
 
 It keeps no cookies and sends no referrer. `guard.py` says which networks it enters.
 """
@@ -112,7 +112,7 @@ class HttpClient:
         found_in: Place = Place.THIS_MACHINE,
         sink: Sink | None = None,
     ) -> Answer:
-        """Fetch an address that the user typed, or one that was found in a page or feed of `found_in`.
+        """Fetch an address that the user typed, or one that was found in a web page or feed of `found_in`.
 
         `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
 

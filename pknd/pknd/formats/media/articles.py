@@ -9,7 +9,7 @@ from pknd.formats.media.facts import Facts, packed
 
 
 def read_article(data: bytes) -> bytes:
-    """Read the title of a page in UTF-8, and its text without menus, banners and comments."""
+    """Read the title of a web page in UTF-8, and its text without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
     # The title for previews mostly lacks the name of the site.
@@ -18,5 +18,5 @@ def read_article(data: bytes) -> bytes:
     return packed(Facts(title=title, text=trafilatura.extract(document, include_comments=False) or ""))
 
 
-# The process opens no file once it has begun. A short page makes the library load all its fallbacks.
+# The process opens no file once it has begun. A short input makes the library load all its fallbacks.
 read_article(b"<html><body><div>short</div><p>text</p></body></html>")

@@ -1,4 +1,4 @@
-"""Content of a feed, a list of feeds or a page, as the process that reads them reports it."""
+"""Content of a feed, a list of feeds or a web page, as the process that reads them reports it."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class FeedEntry:
 
 @value_class
 class FeedFacts:
-    """A feed with its newest entries, newest first. For a page, `feeds` are the addresses of its feeds, and
+    """A feed with its newest entries, newest first. For HTML, `feeds` are the addresses of its feeds, and
     `is_feed` is false."""
 
     is_feed: bool

@@ -17,7 +17,7 @@ class FeedReader:
     def feed(
         self, data: bytes, address: str, media_type: str, charset: str | None = None
     ) -> FeedFacts | None:
-        """Read a feed or a page that names feeds; None where neither can be read. `charset` is what the
+        """Read a feed or a web page that names feeds; None where neither can be read. `charset` is what the
         server says."""
         request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
         answer = self._ask(request, decode_html(data, charset).encode("utf-8", "replace"))

@@ -1,4 +1,4 @@
-"""Feeds and pages that name feeds: only for `media.process`, which confines it."""
+"""Feeds and web pages that name feeds: only for `media.process`, which confines it."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ markdown_of("<p>text</p>", "http://localhost/")
 
 
 def read_feed(data: bytes, address: str, media_type: str) -> bytes:
-    """Read a feed in UTF-8, or the addresses of the feeds that a page names."""
+    """Read a feed in UTF-8, or the addresses of the feeds that a web page names."""
     found = _json_feed(data, address) if data.lstrip()[:1] == b"{" else None
     return packed_feed(found or _xml_feed(data, address, media_type))
 
@@ -94,7 +94,7 @@ def _xml_entry(one: Mapping[str, Any], time: int | None, address: str, base: str
         r"</|<br\b", source
     ):
         source = html_of(source)
-    # Without xml:base, links in a text are meant as on the page of the entry.
+    # Without xml:base, links in a text are meant as on the web page of the entry.
     text_base = (url or base) if longest.get("base") in (None, "", address) else longest["base"]
     links = [link for link in one.get("links", ()) if link.get("rel") == "enclosure"]
     links += [media for media in one.get("media_content", ()) if _is_played(media)]
@@ -128,7 +128,7 @@ def _caption(one: Mapping[str, Any], part: str) -> str:
 
 def _is_played(media: Mapping[str, Any]) -> bool:
     kind = _media_type(media.get("type"), str(media.get("url")))
-    # A video of no known type is mostly the page of a player.
+    # A video of no known type is mostly the web page of a player.
     return kind.startswith(_PLAYED) or media.get("medium") == "audio"
 
 
@@ -190,7 +190,7 @@ def _json_entry(one: Mapping[str, Any], time: int | None, base: str) -> FeedEntr
 
 
 def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
-    """List the feeds that a page names, comments last: those are seldom meant."""
+    """List the feeds that a web page names, comments last: those are seldom meant."""
     try:
         document = lxml.html.fromstring(data)
     except (ValueError, lxml.etree.ParserError):

@@ -28,7 +28,7 @@ _OTHERS = frozenset({PDF, "application/ogg"})
 
 
 def is_medium(media_type: str) -> bool:
-    """Tell whether a file of this type states a size, a duration or a number of pages."""
+    """Tell whether a file of this type states a size, a duration or a number of PDF pages."""
     return (media_type.startswith(_KINDS) and media_type != "image/svg+xml") or media_type in _OTHERS
 
 

@@ -13,7 +13,7 @@ from pknd.storage.store.social.invitations import joined_after
 
 
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
-    """List the changes that became known later than `after` (ms), and links that have worked since."""
+    """List the changes that became known later than `after` (ms), and invitation links used since."""
     invited = [
         Change(one.circle, view.me, True, one.joined)
         for one in joined_after(db, after)

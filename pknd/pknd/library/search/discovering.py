@@ -203,7 +203,7 @@ class Discovering:
 
 
 def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[AuthorId]:
-    """Name the people who began an item and who last changed its text. A mover has written nothing."""
+    """Name the people who began an item and who last changed its text. A move does not count."""
     record = held.record
     if not record.replaces:
         return {record.author}

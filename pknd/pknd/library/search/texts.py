@@ -28,13 +28,13 @@ here."""
 
 
 class PartialText(str):
-    """Beginning of a document, or a bookmark without its page. A phrase that it lacks may be in the rest."""
+    """Start of a document, or a bookmark without its web page. A phrase that it lacks may be in the rest."""
 
     __slots__ = ()
 
 
 class Texts:
-    """Reader of texts. `for_peers` leaves out the pages of bookmarks, which passages would copy."""
+    """Reader of texts. `for_peers` leaves out the web pages of bookmarks, which passages would copy."""
 
     def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
         self._for_peers = for_peers

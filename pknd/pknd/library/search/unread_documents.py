@@ -183,7 +183,7 @@ def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> 
     before = plain_terms(believed, sketch=sketch) if one.plain else terms_of(believed, sketch=sketch)
     after = terms_of(believed, text)
     if after.length != before.length or has_page(one.record):
-        # Each posting says how long its document is. The index alone knows whether the words of a page count.
+        # Each posting says how long its document is. Only the index knows if a web page's words count.
         return Change(one, text, anew=True)
     added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
     dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]

@@ -108,6 +108,6 @@ def _rewrite(path: Path, key: str, value: object) -> dict[str, str]:
         document.pop(key, None)
     else:
         document[key] = value if isinstance(value, bool | float) else shown_value(value)
-    # Through a link to its target: people keep their settings in a folder of their own.
+    # Through a symbolic link to its target: people keep their settings in a folder of their own.
     replace_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"), private=True)
     return read_file(path)

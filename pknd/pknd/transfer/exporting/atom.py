@@ -46,7 +46,7 @@ class AtomEntry:
 
 @value_class
 class AtomFeed:
-    """`url` is where the feed itself lies, `site` the page that it belongs to."""
+    """`url` is where the feed itself lies, `site` the web page that it belongs to."""
 
     id: str
     title: str
@@ -87,7 +87,7 @@ def _entry(entry: Element, one: AtomEntry) -> None:
     for media in one.media:
         about = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
         SubElement(entry, "link", {**about, "href": _clean(media.url)})
-    # Whoever has neither a page nor a text to lead to must have a text (4.1.2), even an empty one.
+    # Whoever has neither a web page nor a text to lead to must have a text (4.1.2), even an empty one.
     if one.summary:
         _add(entry, "summary", one.summary)
     _add(entry, "content", one.html, type="html")

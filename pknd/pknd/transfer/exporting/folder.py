@@ -259,7 +259,7 @@ class ExportFolder:
         return noted is not None and noted.digest == digest
 
     def _make_folders(self, path: str) -> bool:
-        """Make the folders above a file; False where one is a link or a file."""
+        """Make the folders above a file; False where one is a symbolic link or a file."""
         folder = self.root
         for part in path.split("/")[:-1]:
             folder /= part

@@ -103,7 +103,7 @@ class LastCopies:
 
 
 def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a version has hidden comments or a saved page, which no friend can give back."""
+    """Tell whether a version has hidden comments or a saved web page, which no friend can give back."""
     return bool(insertions_of(db, record)) or web_page_text(db, record) is not None
 
 

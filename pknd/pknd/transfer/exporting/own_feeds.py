@@ -38,7 +38,7 @@ _CONTENT_SECONDS = 30.0
 
 
 class OwnFeeds:
-    """`site` starts the server of the page, and returns its address."""
+    """`site` starts the web interface's server, and returns its address."""
 
     def __init__(self, env: Environment, writer: FeedWriter, site: Callable[[], Awaitable[str]]) -> None:
         self._env = env

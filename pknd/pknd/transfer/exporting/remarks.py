@@ -25,7 +25,7 @@ def remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: in
 
 
 def web_page_section(text: str) -> str:
-    """Write the saved page of a bookmark as a quotation."""
+    """Write the saved web page of a bookmark as a quotation."""
     return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
 
 

@@ -58,7 +58,7 @@ class Looked:
 
 
 class NoFeed(DomainError):
-    """An address with neither a feed nor a page that names one."""
+    """An address with neither a feed nor a web page that names one."""
 
 
 class Refresher:
@@ -127,7 +127,7 @@ class Refresher:
         return found
 
     async def find(self, address: str) -> tuple[StoredFeed, FeedFacts]:
-        """Fetch the feed at an address, or the first one that the page there names.
+        """Fetch the feed at an address, or the first one that the web page there names.
 
         Raises:
             DomainError: there is none.

@@ -73,7 +73,7 @@ class FeedService:
         self._retracting = retracting
 
     async def add(self, request: AddFeedRequest) -> AddedFeeds:
-        """Follow a feed, the feed of a page, or all feeds of an OPML file.
+        """Follow a feed, the feed of a web page, or all feeds of an OPML file.
 
         Raises:
             DomainError: there is no feed, or the request cannot be read.

@@ -42,11 +42,11 @@ _LETS_OUT = frozenset(
         "permalink",
     }
 )
-# These also count within another field, as in Hugo's `params`. Others may mean a part of a page there.
+# These also count within another field, as in Hugo's `params`. Others may mean a part of a web page there.
 _ANYWHERE = frozenset({"draft", "private", "publish", "published"})
 _STATUS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
 _VISIBILITY = frozenset({"visibility", "privacy", "access", "sharing"})
-# Hugo: whether a page is made, and whether lists show it.
+# Hugo: whether a web page is made, and whether lists show it.
 _BUILD = frozenset({"build"})
 _NO = frozenset(
     {"false", "no", "n", "f", "off", "0", "nil", "none", "never", "nein", "non", "not yet", "later", "soon"}

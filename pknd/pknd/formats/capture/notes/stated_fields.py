@@ -156,7 +156,7 @@ def _aliases(named: dict[str, list[Field]]) -> tuple[str, ...]:
         alias.strip(" \"'[]"): None
         for _, text in _texts(named, _ALIASES)
         for alias in _COMMAS.split(text)
-        # Hugo's aliases are former addresses of the page.
+        # Hugo's aliases are former addresses of the web page.
         if not alias.startswith("/") and not is_placeholder(alias)
     }
     return tuple(alias for alias in found if alias)

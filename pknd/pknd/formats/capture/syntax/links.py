@@ -40,7 +40,7 @@ _ELEMENT = re.compile(
 _ATTRIBUTE = re.compile(
     r"""\b(?:href|src|data|poster)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'>]+))""", re.IGNORECASE
 )
-# Jekyll's and Hugo's ways to name a page or a picture of the site.
+# Jekyll's and Hugo's ways to name a web page or a picture of the site.
 _TEMPLATE = re.compile(
     r"""\{%-?\s*(?:link|post_url)\s+["']?([^%"'\n]{1,400}?)["']?\s*-?%\}"""
     r"""|\{\{[<%]\s*(?:rel)?ref\s+(?:path=)?["'`]?([^"'`\s>%]{1,400})"""

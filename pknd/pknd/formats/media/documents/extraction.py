@@ -12,7 +12,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, FileF
 from pknd.formats.media.facts import Facts, Problem
 
 TEXT_CHARS = 4 * 1024 * 1024
-"""Some 1,500 pages."""
+"""Some 1,500 printed pages."""
 WHOLE_BYTES = 64 * 1024 * 1024
 """Largest file that is parsed in memory."""
 _SECONDS = 16.0

@@ -1,4 +1,4 @@
-"""The texts of the pages behind bookmarks."""
+"""The texts of the web pages behind bookmarks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _SCHEMA = (
 
 
 def web_pages(db: Database) -> None:
-    """Prepare the table. Earlier programs kept the words of others' pages without indexing them."""
+    """Prepare the table. Earlier programs kept the words of others' web pages without indexing them."""
     for statement in _SCHEMA:
         db.execute(statement)
     reindex_web_pages(db.conn, [author for (author,) in db.execute("SELECT author FROM near")])

@@ -83,7 +83,7 @@ _FIRST = (
     ) WITHOUT ROWID""",
     # Ids deleted by a retraction. Requests for them get the retraction.
     "CREATE TABLE retracted_record (id BLOB PRIMARY KEY, retraction BLOB NOT NULL) WITHOUT ROWID",
-    # Pending erasure of block files or, for an empty CID, of traces in pages.
+    # Pending erasure of block files or, for an empty CID, of traces in SQLite pages.
     "CREATE TABLE erasure (cid BLOB PRIMARY KEY) WITHOUT ROWID",
     """CREATE TABLE period_sum (
         scope BLOB, author BLOB, period INTEGER, count INTEGER NOT NULL, value BLOB NOT NULL,

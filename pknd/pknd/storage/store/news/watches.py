@@ -63,7 +63,7 @@ def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
     """Remove a question and the news that only it caused."""
     db.execute("DELETE FROM watch WHERE name = ?", (name,))
-    # Questions are private, so erase this one from pages and backups too.
+    # Questions are private, so erase this one from SQLite's pages and backups too.
     erasure_needed(db)
     db.execute(
         "DELETE FROM news WHERE reason IS NULL"

@@ -1,4 +1,4 @@
-"""Index of items that take the place of earlier ones (SPEC, Records, Moved items)."""
+"""Index of the items that replace earlier ones after an audience change (SPEC, Records, Moved items)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.rows import insert_rows
 
 MOVED = "moved"
-"""Field of an item's last version, the notice that it has moved. Its retraction has it too if the new item
+"""Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
 is private."""
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
@@ -42,7 +42,7 @@ def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
 
 
 def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
-    """Find where the one item in a range of ids has moved. A retracted version stands for its item."""
+    """Find the replacement of the one item in a range of ids. A retracted version stands for its item."""
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
@@ -83,7 +83,7 @@ def has_head(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
-    """Find the notice of an item that has moved."""
+    """Find the redirect notice that an audience change left in an old item."""
     if has_head(db, item):
         return None
     query = f"SELECT block FROM record WHERE item = ? AND +shown AND {MAY_BE_NOTICE} ORDER BY time DESC"  # noqa: S608
@@ -93,7 +93,7 @@ def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
-    """Let the files of a moved item update the new one, whichever of the user's machines moved it."""
+    """Point an old item's source files at its replacement, whichever machine changed the audience."""
     if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := new_item_of(db, old)):
         db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
 

@@ -255,7 +255,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
 def listed(
     db: sqlite3.Connection, wanted: Filter, *, limit: int, before: tuple[int, int] | None = None
 ) -> list[Held]:
-    """List shown items, newest first. `before` is the previous page's last (time, row)."""
+    """List shown items, newest first. `before` is the previous batch's last (time, row)."""
     clause, values = filter_clauses(wanted)
     if before is not None:
         clause += " AND (record.time, record.rowid) < (?, ?)"

@@ -35,7 +35,7 @@ def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[Held]:
-    """List the retractions that wait. Those of attachments are last, since these move with their notes."""
+    """List the retractions that wait. Those of attachments are last, since these follow their notes."""
     found = [
         one
         for one in withheld_of(db, me)

@@ -178,7 +178,7 @@ def _row(
         item.name,
         path is not None,
         _has_type(item, "image/"),
-        # The pages of an imported site all link to each other.
+        # The web pages of an imported site all link to each other.
         first.extra.get(ATTACHED) is True and not _has_type(item, "text/html"),
     )
 

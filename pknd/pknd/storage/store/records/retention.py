@@ -45,7 +45,7 @@ def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
-    """Count the bytes of the pages that are in use."""
+    """Count the bytes of the SQLite pages that are in use."""
     pages, free, size = (
         db.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
     )
@@ -152,5 +152,5 @@ def lift_floors(
 
 
 def release_database_pages(db: sqlite3.Connection, most: int = _DATABASE_PAGES_AT_ONCE) -> None:
-    """Shrink the database file by up to `most` free pages."""
+    """Shrink the database file by up to `most` free SQLite pages."""
     db.execute(f"PRAGMA incremental_vacuum({int(most)})").fetchall()

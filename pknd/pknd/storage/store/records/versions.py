@@ -5,7 +5,7 @@ Both depend on the held records and the near authors, not on the order of arriva
 - An understood version is shown if the item's owner wrote it. Near authors count too once the owner has made
   it a page. While the owner is unknown, all authors count.
 - A shown version is a head unless a shown version replaces it. That one must be by the same author, or by a
-  near author who is the owner or continues a page. The owner's notice of a move is no head.
+  near author who is the owner or continues a page. The owner's redirect notice is no head.
 
 Within a named circle all writers count as near. Only heads are indexed for search.
 """

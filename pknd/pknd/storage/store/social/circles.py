@@ -113,7 +113,7 @@ def add_epoch(
         "INSERT OR IGNORE INTO epoch (tag, secret, author, circle, made, current) VALUES (?, ?, ?, ?, ?, 0)",
         (key.tag, key.secret, author, circle, now),
     )
-    # Earlier programs filed the keys of all circles under `trusted`. Those of a team never move.
+    # Earlier programs filed the keys of all circles under `trusted`. Those of a team stay as they are.
     db.execute(
         "UPDATE epoch SET circle = ?1 WHERE tag = ?2 AND author = ?3 AND circle <> ?1"
         " AND NOT EXISTS (SELECT 1 FROM circle_change WHERE circle = epoch.circle)",

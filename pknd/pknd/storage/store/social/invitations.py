@@ -20,7 +20,7 @@ class SavedInvitation:
 
     `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined`.
     `ended` says why a received invitation is not tried any more. `proved`: its secret was sent.
-    A link has its `circle` once that is known. An own one works while its `basis` holds.
+    An invitation link has its `circle` once that is known. An own one works while its `basis` holds.
     """
 
     number: int
@@ -86,7 +86,7 @@ def joined_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
 
 
 def note_circle(db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None) -> None:
-    """Note the circle of a link."""
+    """Note the circle of an invitation link."""
     db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
 
 

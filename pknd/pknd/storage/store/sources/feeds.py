@@ -162,7 +162,7 @@ def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
 
 
 def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes, bytes]]) -> None:
-    """Move entries from their old keys to new ones."""
+    """Replace the old keys of entries by new ones."""
     db.executemany(
         "UPDATE OR IGNORE feed_entry SET guid = ? WHERE feed = ? AND guid = ?",
         [(new, feed, old) for old, new in keys],

@@ -1,4 +1,4 @@
-"""Readable texts of the pages behind own bookmarks. They never leave this machine."""
+"""Readable texts of the web pages behind own bookmarks. They never leave this machine."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def put_web_page(db: sqlite3.Connection, item: Cid, text: str) -> None:
 
 
 def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
-    """Read the text of a bookmark's page, if this machine fetched it."""
+    """Read the text of a bookmark's web page, if this machine fetched it."""
     if not has_page(record):
         return None
     row = db.execute("SELECT text FROM web_page WHERE item = ?", (record.item_id,)).fetchone()
@@ -27,7 +27,7 @@ def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
 
 
 def counted_web_page(db: sqlite3.Connection, record: Record) -> Sketch | None:
-    """Return the stems of a bookmark's page that count here: those of its text, or the claim of an author
+    """Return the stems of a bookmark's web page that count here: those of its text, or the claim of an author
     within the horizon or in a circle."""
     if not has_page(record):
         return None
