@@ -65,7 +65,7 @@ class Captured:
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None
     missing_text: str | None = None
-    """Tells the user why a document gave no text, or only a part."""
+    """Explanation for the user of why a document gave no text, or only a part."""
     hidden_links: tuple[str, ...] = ()
     """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
 

@@ -1,4 +1,7 @@
-"""Repetition of moves to `private` that a restored home has lost. Their retractions wait for it."""
+"""Repetition of audience changes to `private` that were lost by restoring an older backup.
+
+The old item's retraction, which comes back from peers, waits until the private copy exists again.
+"""
 
 from __future__ import annotations
 
@@ -32,11 +35,11 @@ class RepeatedAudienceChanges:
         self._failures: list[Alert] = []
 
     async def alerts(self) -> list[Alert]:
-        """Name the items that this run could not keep."""
+        """Report the items that could not be made private again since the daemon started."""
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Make each such item private, and then let its retraction take effect."""
+        """Keep making such items private again, and then apply their waiting retractions."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:

@@ -64,7 +64,7 @@ _AT_ONCE = 32
 
 @value_class
 class _Planned:
-    """Own item or remark to retract; `audience` is None for a public one."""
+    """Item or remark of the user's that is about to be retracted. `audience` is None if it is public."""
 
     item: Cid
     title: str

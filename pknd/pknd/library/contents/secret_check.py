@@ -1,4 +1,4 @@
-"""Refusal to share a text or a file that holds keys or passwords."""
+"""Check that stops a text or a file with keys or passwords from being shared."""
 
 from __future__ import annotations
 

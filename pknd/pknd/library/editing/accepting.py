@@ -1,4 +1,4 @@
-"""The owner's decisions on suggestions, and friends' edits of a page, which need none."""
+"""Accepting and declining of suggestions, and automatic acceptance of friends' edits to a page."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ from pknd.storage.store.records.remarks import remarks_on
 _FETCH_SECONDS = 10.0
 _CATCH_UP_SECONDS = 30
 _RETRY_SECONDS = 60.0
-"""No event tells that a connected friend has got the files of an edit."""
+"""Retry interval for an edit whose files are missing. No event says when a friend has them."""
 _GATHER_SECONDS = 0.05
 
 
 class Accepting:
-    """Decisions on suggestions. `run` takes friends' edits into the pages that name this device."""
+    """Service that accepts or declines suggestions. `run` accepts friends' edits automatically."""
 
     def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
         self._env = env
@@ -56,15 +56,15 @@ class Accepting:
         self._items = items
         self._deciding = asyncio.Lock()
         self._seen: dict[Cid, tuple[int, int]] = {}
-        """For each page, the count and the last row of its records when it was looked at."""
+        """For each page, the count and the last row id of its records at the last check."""
 
     async def accept(
         self, ref: str, request: MergeRequest, *, timeout_s: float, waits: bool = False
     ) -> Merged:
-        """Publish a suggestion as the next version; while it conflicts with later edits nothing is written.
+        """Publish a suggestion as the item's next version. If it conflicts with later edits, write nothing.
 
-        A text that was merged by hand comes with the versions that it was made from, in `others`.
-        `waits`: nobody decides, so refuse it while an item that it shows is missing, or its title conflicts.
+        A text merged by hand comes with its base versions in `request.others`. `waits` is for automatic
+        acceptance: it refuses the edit while an attachment is missing, or if its title conflicts.
         """
         store = self._env.store
         async with self._deciding:
@@ -102,7 +102,7 @@ class Accepting:
             return Merged(cid_text(item), merged, published=published, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:
-        """Tell the readers that a suggestion is not taken. The owner can still accept it later."""
+        """Decline a suggestion by a reply that all readers see. The owner can still accept it later."""
         async with self._deciding:
             one, head = await self._env.store.read(partial(self._undecided, ref=ref))
             if one.state == OPEN:
@@ -110,7 +110,7 @@ class Accepting:
         return await self._items.comment(ref)
 
     async def run(self, sync: Sync) -> None:
-        """Accept friends' edits that fit. The others wait for the owner, as suggestions."""
+        """Keep accepting friends' edits that merge cleanly. The others remain as suggestions."""
         store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         changed = store.changes.wakeup(*topics)
         changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
@@ -169,7 +169,7 @@ class Accepting:
         return found[0], head
 
     async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
-        """Read the text that a suggestion was made from. The current one stands in for a missing one."""
+        """Read the text that a suggestion was based on, or the current text if that is missing."""
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
         bases = [held for held in found if held.record.id in one.base]
@@ -206,7 +206,7 @@ class Accepting:
 
 
 async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
-    """Merge a suggestion with the edits since `then`."""
+    """Merge a suggestion, which was based on the text `then`, into the current text `now`."""
     wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
     if wanted is None:
         raise DomainError(

@@ -103,7 +103,7 @@ class Editing:
         )
 
     async def conflicts(self, ref: str, *, timeout_s: float) -> Merged:
-        """Try to merge the current versions of an item, and write nothing."""
+        """Try to merge an item's current versions and report the conflicts, without writing anything."""
         merging, texts, merged = await self._planned(ref, (), timeout_s)
         found, item = await self._merged(merging, texts), cid_text(merging.held.record.item_id)
         return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
@@ -153,7 +153,7 @@ class Editing:
     async def _planned(
         self, ref: str, others: tuple[str, ...], timeout_s: float
     ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
-        """Find the versions to merge, with their texts and references."""
+        """Find the versions to merge, and load their texts. Also return a reference to each."""
         merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._env.keys.author))
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         for one in merging.versions:

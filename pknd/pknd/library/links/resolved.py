@@ -41,7 +41,7 @@ class Links:
         self._targets = {link_key(href): item for href, item in targets.items()}
 
     def item(self, href: str) -> str | None:
-        """Return the id of the item that a link means."""
+        """Return the id of the item that a link leads to, if any."""
         if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
             return found
         named = href.removeprefix(_SCHEME).partition("#")[0]

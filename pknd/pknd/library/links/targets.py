@@ -83,7 +83,7 @@ class PublishedNames:
                 self._items.append(source.item)
 
     def find(self, href: str, path: Path) -> Cid | None:
-        """Find the item that a link in the file at `path` means."""
+        """Find the item that a link in the file at `path` leads to."""
         number = self._names.find(href, str(path))
         return None if number is None else self._items[number]
 

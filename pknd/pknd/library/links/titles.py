@@ -120,7 +120,7 @@ class Titles:
         self._lookups = 0
 
     def find(self, href: str) -> Namesake | None:
-        """Find the item that a link means."""
+        """Find the item that a link's title or path leads to, if any."""
         if not (name := name_in_link(href, self.origin.folder)):
             return None
         readings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]

@@ -92,7 +92,7 @@ class Draft:
     derived_from: Cid | None = None
     """The version that it is an excerpt of."""
     expires: int | None = None
-    """When it is deleted everywhere, in ms since 1970."""
+    """When it expires and is deleted on all machines, in ms since 1970."""
     web_page_text: str = ""
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None

@@ -31,7 +31,7 @@ from pknd.storage.store.records.lookup import get
 WEB_PAGE_TEXT_BYTES = 256 * 1024
 """Limit on the text kept of a web page: some 40,000 words, indexed in tens of milliseconds."""
 _LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
-"""Large enough for a paper as PDF. The user waits for it."""
+"""Size and time limits of a fetch. A paper as PDF fits, and the user is waiting."""
 _MARKUP_BYTES = 4 * 1024 * 1024
 """Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
 _LINK_OR_MARK = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")

@@ -1,7 +1,7 @@
-"""Passing on the remarks that readers of an own sealed item write to its author, to all its readers.
+"""Relay of remarks on the user's encrypted items, from one reader to all the others.
 
-What is due follows from the records held. So nothing is passed on twice, and nothing is forgotten when the
-daemon ends.
+Readers do not know each other, so they send remarks to the author. Pending work is derived from the stored
+records, so a restart neither repeats nor loses any.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ from pknd.storage.store.records.relayed import (
 )
 
 _AT_ONCE = 16
-"""Written in one transaction, which takes some 10 ms."""
+"""Remarks relayed in one transaction, which takes some 10 ms."""
 _GATHER_SECONDS = 0.05
-"""Records come in bursts, and the push of an own one goes first."""
+"""Delay before relaying. Records come in bursts, and sending the user's own goes first."""
 
 
 class RemarkRelay:
-    """`announce` gets the records that travel, once they are on disk."""
+    """Background task that relays remarks to an item's readers. `announce` sends records to peers."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class RemarkRelay:
         self._people = people
 
     async def run(self) -> None:
-        """Pass on what is due, as long as the daemon runs."""
+        """Relay new remarks, and retract outdated ones, for as long as the daemon runs."""
         changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
             while await self._env.store.read(self._is_due):
@@ -70,7 +70,7 @@ class RemarkRelay:
         return bool(due_remarks(db, me, most=1) or outdated_relays(db, me, most=1))
 
     def _write(self, db: sqlite3.Connection) -> list[Record]:
-        """Write what is due, up to a number; the records that travel."""
+        """Store one batch of relayed remarks and retractions. Return the records to send to peers."""
         me = self._env.keys.author
         written: list[Record] = []
         for due in due_remarks(db, me, most=_AT_ONCE):
@@ -127,7 +127,7 @@ class RemarkRelay:
         )
 
     def _seal(self, db: sqlite3.Connection, record: Record) -> tuple[Outcome, list[Record]]:
-        """Store a record for its audience; the records that travel for it."""
+        """Encrypt a record for its audience and store it. Return the outcome and the records to send."""
         env, view, audience = self._env, self._people.view, record.audience or TRUSTED
         epoch, grants = current_epoch(db, env, audience, view.readers(audience))
         nonce = env.random_bytes(NONCE_BYTES)

@@ -41,7 +41,7 @@ class Joined:
         return tuple(one.record.id for one in self.versions)
 
     def own_text(self, db: sqlite3.Connection, files: BlockFiles, me: AuthorId) -> str:
-        """Return the text with the user's hidden comments."""
+        """Return the merged text with the user's hidden comments put back."""
         if len(self.versions) == 1:
             return own_text(db, files, self.versions[0], self.text, me)
         return with_earlier_comments(db, files, self.versions, self.text, me)

@@ -210,6 +210,7 @@ def services(script: Script, home: Home) -> Services:
         collections=every,
         items=every,
         editing=every,
+        readers=every,
         remarks=every,
         work=every,
         folders=every,

@@ -15,7 +15,7 @@ _MOST_BOXES = 4096
 _MOST_META_BYTES = 4 * 1024 * 1024
 _XMP = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
 _TITLES = b"mdir"
-"""The handler of a `meta` box with title and cover, as music players write it."""
+"""Handler type of a `meta` box that has only a title and a cover, and is kept."""
 _NO_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
 """An Exif item with no entries."""
 _RAW = b"crx "

@@ -19,7 +19,7 @@ _KEPT_APPS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
 """JPEG application segments that are needed for display, with the prefix of each."""
 _COMMENT, _SCAN, _END = 0xFE, 0xDA, 0xD9
 _MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
-"""The beginning of a segment, or the end of the picture; neither stuffing nor a restart."""
+"""Pattern for a JPEG marker that starts a segment or ends the picture."""
 _FIRST_WINDOW_BYTES, _WINDOW_BYTES = 4096, 1024 * 1024
 _MOST_SEGMENT_BYTES = 64 * 1024
 _PNG_TOLD = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})

@@ -10,12 +10,12 @@ from pknd.formats.capture.traces.pictures import JPEG, jpeg_changes
 
 _ORDERS = {b"II": "<", b"MM": ">"}
 _MAGIC = frozenset({42, 0x4F52, 0x5352, 0x55})
-"""TIFF itself with DNG, NEF, ARW and CR2; ORF of Olympus; RW2 of Panasonic."""
+"""Magic numbers: TIFF itself with DNG, NEF, ARW and CR2; ORF of Olympus; RW2 of Panasonic."""
 _PLACE = 0x8825
 _TOLD = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
-"""XMP, IPTC and Photoshop's resources, which may name city and street, and the raw picture inside a DNG."""
+"""Tags to blank: XMP, IPTC and Photoshop data, which may name a street, and a DNG's original raw file."""
 _PREVIEW = 0x002E
-"""Panasonic's cameras put a whole JPEG here, with Exif of its own."""
+"""Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
 _TYPE_BYTES = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
 _MOST_FOLDERS = 16
 _MOST_ENTRIES = 4096
