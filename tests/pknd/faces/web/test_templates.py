@@ -44,7 +44,7 @@ def unknown_names(folder: Path, planted: str = "") -> set[str]:
     """Find the variables and attributes in templates that neither the source nor a template defines."""
     sources = [*folder.rglob("*.py"), *Path(control.__file__).parent.glob("*.py")]
     sources += [Path(inspect.getfile(one)) for one in (Heading, Entry, Branch)]
-    known, used = OF_JINJA.union(*map(names_in_python, sources)), set()
+    known, used = OF_JINJA.union(*map(names_in_python, sources)), set[str]()
     for text in (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html"))):
         tree = Environment().parse(text)
         for name in tree.find_all(nodes.Name):
