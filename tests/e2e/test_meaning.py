@@ -23,7 +23,7 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
 from pknd.formats.embedding.embedder import Download, Embedder
 from pknd.formats.embedding.models import CONFIG, LENGTH, PUBLISHED, WEIGHTS, ModelError, fingerprint
-from pknd.library.search.meaning.sentences import sentences_in
+from pknd.library.search.meaning.indexer import sentences_in
 from pknd.library.search.second_try import final_result
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage

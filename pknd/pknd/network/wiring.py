@@ -34,8 +34,7 @@ from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.peers.network_watch import NetworkWatch
 from pknd.network.peers.service import PeerDirectory
-from pknd.network.port_mapping.mapper import PortMapper
-from pknd.network.port_mapping.need import expects_others
+from pknd.network.port_mapping.mapper import PortMapper, expects_others
 from pknd.network.reach.holders import reach_holder
 from pknd.network.reach.report import ReachReport
 from pknd.network.reach.service import Reach

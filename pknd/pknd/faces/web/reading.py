@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 
 from aiohttp import web
 from markupsafe import Markup
 
 from pkn_protocol.control.errors import ErrorCode, http_status
-from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.items import Comment, ItemDetail
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.threads import in_threads, standing, unfolded, without_decisions
+from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.editing import may_tick
 from pknd.faces.web.events import send_changes
-from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.face import FACE, Face, Near, digest
 from pknd.faces.web.inbox import read_entries
 from pknd.faces.web.linked_texts import CommentLinks, clean, links_of_item, with_embeds
-from pknd.faces.web.threads import threads
 from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
-from pknd.faces.web.words import measures
+from pknd.faces.web.words import Speaker, measures
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.tasks import with_buttons
 from pknd.library.links.embeds import Text, assembled
@@ -34,6 +37,44 @@ _IN_PLACE = ("audio/", "video/", "application/pdf", "application/ogg")
 """Other contents that open in the browser; everything else is saved."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
 """A picture that is opened by itself may hold a script (SVG): it does not run."""
+
+
+@value_class
+class Said:
+    """A comment in its thread; `to` names the person whom it answers."""
+
+    comment: Comment
+    by: Speaker
+    to: str | None
+    standing: str
+
+
+@value_class
+class Threads:
+    """`folded` are the comments that are shown when asked for."""
+
+    shown: tuple[Said, ...]
+    folded: tuple[Said, ...]
+
+
+def threads(comments: Sequence[Comment], near: Near, verdicts: Sequence[Verdict] = ()) -> Threads:
+    """Order comments: the threads of near people first, and answers below what they answer."""
+    ordered = [comment for _, comment in in_threads(without_decisions(comments), verdicts)]
+    speakers = {comment.id: near.commenter(comment) for comment in comments}
+    open_ones = unfolded(ordered) | {one.answer for one in verdicts}
+    said = [
+        Said(
+            comment,
+            speakers[comment.id],
+            speakers[comment.reply_to].name if comment.reply_to in speakers else None,
+            standing(comment, verdicts),
+        )
+        for comment in ordered
+    ]
+    return Threads(
+        tuple(one for one in said if one.comment.id in open_ones),
+        tuple(one for one in said if one.comment.id not in open_ones),
+    )
 
 
 def routes() -> list[web.RouteDef]:

@@ -18,6 +18,7 @@ from typing import Any
 from latex2mathml.converter import convert
 from markdown_it import MarkdownIt
 from markdown_it.renderer import RendererHTML
+from markdown_it.rules_block import StateBlock
 from markdown_it.rules_core import StateCore
 from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
@@ -37,11 +38,12 @@ from pknd.formats.capture.syntax.links import with_plain_destinations
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.callouts import callouts_plugin
-from pknd.formats.html.containers import container
 from pknd.formats.html.diagrams import UNDRAWN
 from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
 
+_TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
+_ELEMENT = re.compile(r"""<[a-z]+(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
 _MOST_CODE_CHARS = 100_000
 _MOST_FORMULA_CHARS = 2_000
 _MOST_NESTING = 120
@@ -312,3 +314,24 @@ _MARKDOWN = _markdown()
 
 if __name__ == "__main__":
     Pipes.to_daemon().serve(_answer)
+
+
+def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+    """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
+    text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
+    tab = _TAB.fullmatch(text)
+    if state.is_code_block(line) or not (tab or _ELEMENT.fullmatch(text)):
+        return False
+    if silent:
+        return True
+    opening = state.push("html_block", "", 0)
+    opening.content = f"<p><strong>{html.escape(tab[1])}</strong></p>" if tab else text
+    state.line = line + 1
+    first, indent = state.skipEmptyLines(state.line), state.blkIndent
+    if first < end and state.sCount[first] > state.sCount[line]:
+        state.blkIndent = min(state.sCount[first], state.sCount[line] + 4)
+        state.level += 1
+        state.md.block.tokenize(state, first, end)
+        state.level -= 1
+        state.blkIndent = indent
+    return True

@@ -29,8 +29,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
 from pknd.library.news.gatherer import Gatherer, Watcher
-from pknd.library.news.members import member_changes
-from pknd.library.news.new_trusters import new_friends, new_trusters
+from pknd.library.news.people import member_changes, new_friends, new_trusters
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.reading.summaries import Holders, summary_of

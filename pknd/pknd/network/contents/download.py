@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 
 from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Loss, Schedule
@@ -18,7 +18,6 @@ from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check
 from pknd.base import log
 from pknd.network.channel.peer_link import LinkClosed, PeerLink, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
-from pknd.network.contents.change_signal import ChangeSignal
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -34,6 +33,24 @@ more, as one may be fetching it itself."""
 _TICK_S = 0.25
 _HAVE_S = 10.0
 _AUTHOR_FIRST, _OTHERS = 0.0, 1.0
+
+
+@dataclass(slots=True)
+class ChangeSignal:
+    """Counter of changes that tasks can wait on."""
+
+    count: int = 0
+    _event: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def tell(self) -> None:
+        self.count += 1
+        event, self._event = self._event, asyncio.Event()
+        event.set()
+
+    async def since(self, count: int) -> None:
+        """Wait until the counter is no longer `count`."""
+        while self.count == count:
+            await self._event.wait()
 
 
 @dataclass(slots=True)

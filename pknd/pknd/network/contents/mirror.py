@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from weakref import WeakSet
@@ -20,7 +20,6 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher, Room
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
-from pknd.network.contents.retries import Retries
 from pknd.network.contents.small_contents import in_requests
 from pknd.social.circles.departures import write_sealed, writing_key
 from pknd.social.circles.work_report import circle_alerts
@@ -33,6 +32,7 @@ from pknd.storage.store.contents.circle_contents import Content, note_copied
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.rows import parts
 
+_FIRST_SECONDS, _MOST_SECONDS = 1.0, 3600.0
 LARGEST_SHARE = 10
 """A trusted person's content may take a tenth of `max_disk`. So much is free while `has_room` holds."""
 TURN_SECONDS, _TURN_BYTES_A_SECOND = 5.0, 2 * 1024 * 1024
@@ -47,6 +47,35 @@ _STEP_SECONDS = 2.0
 _PATIENCE_SECONDS = 600.0
 _HAVE_SECONDS = 5.0
 _BATCH = 256
+
+
+class Retries:
+    """The time of each record's next try; `clock` gives seconds."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._tries: dict[Cid, tuple[float, float]] = {}
+        """The time at which each is due, and the pause before that."""
+
+    def __len__(self) -> int:
+        return len(self._tries)
+
+    def wait(self, record: Cid) -> float:
+        """Return the seconds until a record is due."""
+        return max(0.0, self._tries[record][0] - self._clock()) if record in self._tries else 0.0
+
+    def tried(self, records: Iterable[Cid]) -> None:
+        for one in records:
+            pause = min(2 * self._tries[one][1], _MOST_SECONDS) if one in self._tries else _FIRST_SECONDS
+            self._tries[one] = (self._clock() + pause, pause)
+
+    def keep_only(self, records: Collection[Cid]) -> None:
+        self._tries = {one: known for one, known in self._tries.items() if one in records}
+
+    def hurry(self) -> None:
+        """Make all due soon, but keep their pauses: in a large circle peers connect all the time."""
+        soon = self._clock() + _FIRST_SECONDS
+        self._tries = {one: (min(due, soon), pause) for one, (due, pause) in self._tries.items()}
 
 
 class ContentMirror:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import importlib
+import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import ip_address
 
@@ -20,8 +21,12 @@ from pknd.network.port_mapping.router import (
     Route,
     default_route,
 )
+from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.social.invitations import saved_invitations
+from pknd.storage.store.social.people import devices_of
 
 AGAIN_SECONDS = 600.0
 """Between two requests, whatever the answer was. A router that restarts forgets its leases."""
@@ -193,3 +198,14 @@ class PortMapper:
             with contextlib.suppress(NoAnswer, Refused, TimeoutError):
                 async with asyncio.timeout(_CLOSE_SECONDS):
                     await client.close(lease)
+
+
+async def expects_others(env: Environment, people: CurrentView) -> bool:
+    """Tell whether the user has a trusted person, a circle, another machine or an open invitation."""
+
+    def work(db: sqlite3.Connection) -> bool:
+        return len(devices_of(db, env.keys.author)) > 1 or any(
+            one.joined is None and one.content.expires > env.now() for one in saved_invitations(db, own=True)
+        )
+
+    return bool(people.view.trusted or people.view.circles) or await env.store.read(work)

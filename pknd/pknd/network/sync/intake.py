@@ -29,9 +29,11 @@ from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.trust.quotas import Caps, Quota
 from pkn_protocol.values import value_class
 from pknd.network.sync.signatures import FEWEST, Signatures
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.caps import CapCheck
@@ -272,3 +274,17 @@ def _new(db: sqlite3.Connection, blocks: Sequence[bytes], taken: Taken) -> list[
     held = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}
     taken.known += [cid for cid in ids if cid in held]
     return [block for block, cid in zip(blocks, ids, strict=True) if cid not in held]
+
+
+def may_bring(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bool:
+    """Tell whether a record that is sealed under the epoch `tag` is taken from a peer.
+
+    A named circle's key alone does not allow that, since removed members keep old keys.
+    """
+    audience = inner.audience or ""
+    if peer == view.me:
+        return True
+    known = [one for one in (*view.circles.values(), *view.offered.values()) if tag in one.epochs]
+    if not known:
+        return name_in(audience) is None
+    return any(one.id == audience and peer in one.people for one in known)

@@ -31,10 +31,9 @@ from pknd.base.wakeup import Wakeup
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed, PeerLink
-from pknd.network.sync.circle_rules import may_bring
 from pknd.network.sync.connection import PeerConnection
 from pknd.network.sync.grants import GrantKeeper
-from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken
+from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken, may_bring
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
 from pknd.network.sync.shares import Shares
 from pknd.network.sync.store_reads import (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import OrderedDict
 from collections.abc import Callable, Collection
 
 from pkn_protocol.control.people import Trust
@@ -19,15 +20,38 @@ from pkn_protocol.trust.quotas import (
     stranger_quota,
 )
 from pknd.base import log
-from pknd.network.sync.strangers import MOST_STRANGERS, StrangersMet
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.records.circle_quota import CircleQuota
 from pknd.storage.store.records.retention import lift_floors
 
+MOST_STRANGERS = 1024
+"""The longest unseen is forgotten then, as its records are when room is needed. With more of them a
+stranger's share would be of no use."""
 PAUSE_MS = 3_600_000
 """After it one comparison brings what fits, such as the removal of a thief."""
 STRANGER_PAUSE_MS = 24 * PAUSE_MS
+
+
+class StrangersMet:
+    """Strangers who share the room for strangers' records. Bounded, since anybody can make new keys."""
+
+    def __init__(self) -> None:
+        self._met: OrderedDict[AuthorId, None] = OrderedDict()
+
+    def __len__(self) -> int:
+        return len(self._met)
+
+    def met(self, author: AuthorId) -> None:
+        self._met[author] = None
+        self._met.move_to_end(author)
+        while len(self._met) > MOST_STRANGERS:
+            self._met.popitem(last=False)
+
+    def forget(self, known: Collection[AuthorId]) -> None:
+        """These are strangers no more."""
+        for author in [author for author in self._met if author in known]:
+            del self._met[author]
 
 
 class Shares:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.sync.strangers import MOST_STRANGERS, StrangersMet
+from pknd.network.sync.shares import MOST_STRANGERS, StrangersMet
 
 
 def author(number: int) -> AuthorId:

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import READ_CHARS
+from pkn_protocol.values import value_class
 from pknd.library.search.meaning.model import Model
-from pknd.library.search.meaning.sentences import Sentence, first_passage, sentences_in
 from pknd.library.search.meaning.vectors import packed, sentence_type
 from pknd.library.search.plain_passages import plain_form
 from pknd.library.search.texts import Texts, without_heading
@@ -21,10 +22,57 @@ from pknd.storage.store.index.embeddings import PASSAGES, Waiting
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.store import Store
 
+PASSAGE_CHARS = 1000
+"""Some 160 words."""
+_LEAST_SECTION_CHARS = 250
+"""A shorter section shares a passage with the next one."""
+_LEAST_CHARS, _MOST_CHARS = 60, 400
+"""Of a sentence. Shorter ones are joined, and longer ones cut."""
+_END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
+_HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
 _DOCUMENTS, _CHARS = 36, 50_000
 """Most work for one transaction, a few seconds."""
 _SUMMARIES, _PASSAGES = 9, 3
 """In one request. Fewer are slower, and more keep a question waiting."""
+
+
+@value_class
+class Sentence:
+    """A sentence without marks, and its `start` in the marked text."""
+
+    start: int
+    text: str
+    opens_section: bool
+
+
+def sentences_in(text: str, plain: Callable[[str], str]) -> Iterator[Sentence]:
+    """Yield a text's sentences. `plain` removes the marks of its format."""
+    start = 0
+    while start < len(text):
+        end = _end(text, start)
+        if words := plain(text[start:end]).split():
+            yield Sentence(start, " ".join(words), _HEADING.match(text, start) is not None)
+        start = end
+
+
+def _end(text: str, start: int) -> int:
+    least, end = start + _LEAST_CHARS, start + _MOST_CHARS
+    if found := _END.search(text, least, end):
+        end = found.end()
+    elif end < len(text):
+        end = text.rfind(" ", least, end) + 1 or end
+    heading = _HEADING.search(text, start + 1, end)
+    return end if heading is None else heading.start()
+
+
+def first_passage(sentences: Sequence[Sentence]) -> Sequence[Sentence]:
+    """Return the first sentences, up to a heading or the size of a passage."""
+    size = 0
+    for count, one in enumerate(sentences):
+        if size >= (_LEAST_SECTION_CHARS if one.opens_section else PASSAGE_CHARS):
+            return sentences[:count]
+        size += len(one.text)
+    return sentences
 
 
 @dataclass(slots=True)
