@@ -57,7 +57,9 @@ _PLAN_COLUMNS = 100
 @into_option
 @names_option
 @click.option("--dry-run", is_flag=True, help="Show what would happen, and change nothing.")
-@click.option("--again", is_flag=True, help="Include files whose items you retracted.")
+@click.option(
+    "--again", is_flag=True, help="Include files that you retracted, or may have before a recovery."
+)
 @click.option(
     "--all", "everything", is_flag=True, help="Include secrets, caches and ignored files, after asking."
 )
@@ -379,7 +381,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         way = app.typed(f"{verb} PATH --folder-names")
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
-        _note(app, f"to import retracted files again: {app.typed('import PATH --again')}")
+        _note(app, f"to import such files too: {app.typed('import PATH --again')}")
     if not (asking or summary.dry_run):
         _say_moves(app, summary)
     left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]

@@ -35,10 +35,17 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.source_files import describe_sources, move_source, put_sources, source_at
+from pknd.storage.store.sources.source_files import (
+    describe_sources,
+    move_source,
+    note_doubted,
+    put_sources,
+    source_at,
+)
 from pknd.storage.store.sources.standalone import note_standalone
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
 from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
 from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
@@ -177,6 +184,9 @@ class Importer:
         done, linked = writer.done, 0
         replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
         if not request.dry_run:
+            # First, since the doubt may come from the items that are noted next.
+            if doubted := [one.file for one in survey.files.values() if one.is_doubted]:
+                await self._env.store.write(partial(note_doubted, files=doubted))
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
@@ -240,6 +250,8 @@ class Importer:
         """Plan all files that were read; blocking."""
         planned = _Planned()
         self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
+        if not request.again:
+            self._env.store.read_now(partial(find_doubted, survey=survey, me=self.people.me))
         survey.resolve()
 
         def work(db: sqlite3.Connection) -> None:
@@ -254,8 +266,9 @@ class Importer:
                 # A follower does not open again what the user has closed.
                 if request.pages and not (survey.keeps and plan.before is not None):
                     plan = as_page(db, plan)
-                if one.is_retracted:
-                    planned.skipped.append(FileNote(shown(one.file.path), "it was retracted"))
+                if one.is_retracted or one.is_doubted:
+                    reason = "it was retracted" if one.is_retracted else DOUBTED
+                    planned.skipped.append(FileNote(shown(one.file.path), reason))
                     continue
                 if plan.moved_from is not None:
                     planned.elsewhere.add(plan.moved_from)

@@ -79,6 +79,8 @@ class Surveyed:
     has_place: bool = False
     is_shared_archive: bool = False
     """An earlier release imported it for others, without looking into it."""
+    is_doubted: bool = False
+    """It may have been retracted or private, and is not shared unasked."""
     is_retracted: bool = False
     """It was taken back, and is not to come again unasked."""
 
@@ -288,7 +290,7 @@ class Survey:
             changed = False
             for number, by in showing.items():
                 one = self.files[number]
-                most = frozenset((*(one.readers.most or ()), *map(self._reach, by)))
+                most = frozenset((*(one.readers.most or ()), *(self._reach(note, one) for note in by)))
                 if most != one.readers.most:
                     one.readers, changed = replace(one.readers, most=most), True
 
@@ -301,9 +303,12 @@ class Survey:
         path, one = self.names.paths[number], self.files.get(number)
         return one.file.path if one is not None and str(one.file.path) == path else Path(path)
 
-    def _reach(self, number: int) -> str:
+    def _reach(self, number: int, attachment: Surveyed) -> str:
         """Find the audience of a file that shows others."""
         one = self.files[number]
+        if one.is_doubted:
+            # The note may merely have changed, so its attachments keep their readers.
+            return attachment.before or PRIVATE
         return PRIVATE if one.is_retracted else one.readers.audience(one.before)[0]
 
     def captured(self, number: int) -> Captured:

@@ -20,6 +20,7 @@ from pknd.storage.store.sources.standalone import forget_standalone
 
 # Prefix of the settings that mark retracted files. They hold hashes, since path and text must be erased.
 _RETRACTED = "retracted-source:"
+_DOUBTED = "doubted-source:"
 _MARK_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
 
@@ -195,6 +196,17 @@ def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     return any(get_setting(db, mark) is not None for mark in _marks(file))
 
 
+def note_doubted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
+    """Mark files that may have been retracted, so that an edit or a new name does not end the doubt."""
+    marks = [(mark,) for file in files for mark in _marks(file, _DOUBTED)]
+    db.executemany("INSERT OR IGNORE INTO setting (key, value) VALUES (?, x'')", marks)
+
+
+def was_doubted(db: sqlite3.Connection, file: SourceFile) -> bool:
+    """Tell whether `note_doubted` has marked this path or content."""
+    return any(get_setting(db, mark) is not None for mark in _marks(file, _DOUBTED))
+
+
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
     """List the retracted items that had this path. Their digests are known only if the file is unchanged."""
     of_path, of_digest = _marks(file)[:2]
@@ -216,9 +228,10 @@ def retracted_texts(db: sqlite3.Connection) -> list[bytes]:
 
 
 def copy_retracted(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Let another database know which files were retracted."""
-    for digits, value in settings_below(source, _RETRACTED):
-        put_setting(target, _RETRACTED + digits, value)
+    """Let another database know which files were retracted, or may have been."""
+    for prefix in (_RETRACTED, _DOUBTED):
+        for digits, value in settings_below(source, prefix):
+            put_setting(target, prefix + digits, value)
 
 
 def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
@@ -253,9 +266,9 @@ def _names_text(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _marks(file: SourceFile) -> list[str]:
+def _marks(file: SourceFile, prefix: str = _RETRACTED) -> list[str]:
     def mark(kind: bytes, data: bytes) -> str:
-        return _RETRACTED + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
+        return prefix + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
 
     marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
     # A shorter digest marks content that two files may share by chance.
