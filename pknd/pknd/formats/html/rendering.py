@@ -274,6 +274,27 @@ def _formula(content: str, options: dict[str, Any]) -> str:
     return f"<code>{html.escape(content)}</code>"
 
 
+def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+    """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
+    text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
+    tab = _TAB.fullmatch(text)
+    if state.is_code_block(line) or not (tab or _ELEMENT.fullmatch(text)):
+        return False
+    if silent:
+        return True
+    opening = state.push("html_block", "", 0)
+    opening.content = f"<p><strong>{html.escape(tab[1])}</strong></p>" if tab else text
+    state.line = line + 1
+    first, indent = state.skipEmptyLines(state.line), state.blkIndent
+    if first < end and state.sCount[first] > state.sCount[line]:
+        state.blkIndent = min(state.sCount[first], state.sCount[line] + 4)
+        state.level += 1
+        state.md.block.tokenize(state, first, end)
+        state.level -= 1
+        state.blkIndent = indent
+    return True
+
+
 def _markdown() -> MarkdownIt:
     markdown = MarkdownIt(
         "commonmark", {"html": True, "tasklists": True, "maxNesting": _MOST_NESTING}
@@ -314,24 +335,3 @@ _MARKDOWN = _markdown()
 
 if __name__ == "__main__":
     Pipes.to_daemon().serve(_answer)
-
-
-def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
-    """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
-    text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
-    tab = _TAB.fullmatch(text)
-    if state.is_code_block(line) or not (tab or _ELEMENT.fullmatch(text)):
-        return False
-    if silent:
-        return True
-    opening = state.push("html_block", "", 0)
-    opening.content = f"<p><strong>{html.escape(tab[1])}</strong></p>" if tab else text
-    state.line = line + 1
-    first, indent = state.skipEmptyLines(state.line), state.blkIndent
-    if first < end and state.sCount[first] > state.sCount[line]:
-        state.blkIndent = min(state.sCount[first], state.sCount[line] + 4)
-        state.level += 1
-        state.md.block.tokenize(state, first, end)
-        state.level -= 1
-        state.blkIndent = indent
-    return True
