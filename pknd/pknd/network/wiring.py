@@ -42,6 +42,7 @@ from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import Taken
 from pknd.network.sync.service import Sync
+from pknd.social.circles.service import NamedCircles
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
@@ -138,9 +139,13 @@ class NetworkWing:
             env, people, channel, self.introducers, changes, ways, reached=self.directory.reached
         )
         self.seats = SeatRequests(env, channel)
-        social.circles.tell_admin = self.seats.tell
-        social.circles.teams.compare = changes.compare
-        social.circles.teams.ask_for_copies = self.mirror.hurry
+        social.circles = NamedCircles(
+            env,
+            people,
+            compare=changes.compare,
+            tell_admins=self.seats.tell,
+            ask_for_copies=self.mirror.hurry,
+        )
         self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)

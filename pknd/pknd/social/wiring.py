@@ -26,10 +26,12 @@ async def open_social(storage: StorageWing) -> SocialWing:
 
 
 class SocialWing:
+    circles: NamedCircles
+    """Made by the network wing, because its commands talk to peers."""
+
     def __init__(self, storage: StorageWing) -> None:
         env, config = storage.env, storage.config
         self.people = people = People(env, max_disk=storage.max_disk)
         self.recovery = Recovery(env, storage.home.keys, people)
-        self.circles = NamedCircles(env, people)
         self.settings = UserSettings(config, people)
         config.worked_out = lambda key: people.view.names.get(env.keys.author) if key == "name" else None

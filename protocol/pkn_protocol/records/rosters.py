@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from hashlib import blake2b
+from typing import ClassVar
 from unicodedata import normalize
 
 import nacl.bindings
@@ -94,6 +95,10 @@ class NamedCircle:
     """The people who were in the circle and are not now."""
     has_changes: bool = False
     """Changes have taken the place of the rosters."""
+    # The values of a `Team` without a continuation or void changes.
+    root: ClassVar[bytes] = b""
+    voided: ClassVar[frozenset[AuthorId]] = frozenset()
+    never_seated: ClassVar[frozenset[AuthorId]] = frozenset()
 
     @property
     def id(self) -> str:
@@ -125,6 +130,18 @@ class NamedCircle:
     def removers(self) -> frozenset[AuthorId]:
         """The people who are or were admins."""
         return frozenset({self.owner})
+
+    def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
+        return self.removers
+
+    def offers_return(self, person: AuthorId) -> bool:
+        """Return False: a leaver cannot read the roster that says why they are out."""
+        return False
+
+    def oldest_first(self) -> list[bytes]:
+        """List the tags of the epochs, without those of a deleted circle of this name."""
+        numbered = sorted((number, tag) for tag, number in self.epochs.items())
+        return [tag for number, tag in numbered if number >= self.last.start]
 
     def has_past(self, person: AuthorId) -> bool:
         return person in self.people and self.last.members.get(person, 0) <= self.last.start

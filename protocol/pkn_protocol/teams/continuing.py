@@ -11,7 +11,7 @@ from pkn_protocol.teams.team import AnyCircle, Team
 
 def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str]) -> Iterator[Act]:
     """Say in changes what a circle was, without its admins. No member reads more than before."""
-    tags = _oldest_first(old)
+    tags = old.oldest_first()
     yield from (OldEpoch(tag, number) for number, tag in enumerate(tags))
     yield from (Former(one, names.get(one, "")) for one in sorted((old.former | old.admins) - {founder}))
     for one in sorted(old.people - old.admins - {founder}):
@@ -22,16 +22,8 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
 
 def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:
     """Tell whether a person is asked to follow. A removed member lures nobody out of a sound circle."""
-    if person not in new.people or (isinstance(held, Team) and held.log.root == new.log.root):
+    if person not in new.people or (held is not None and held.root == new.root):
         return False
     if held is None or new.owner in held.people:
         return True
     return new.owner in held.former and (person not in held.people or not held.admins)
-
-
-def _oldest_first(circle: AnyCircle) -> list[bytes]:
-    if isinstance(circle, Team):
-        ranked = sorted((circle.log.order(change), tag) for tag, change in circle.epochs.items())
-        return [tag for _, tag in ranked]
-    numbered = sorted((number, tag) for tag, number in circle.epochs.items())
-    return [tag for number, tag in numbered if number >= circle.last.start]

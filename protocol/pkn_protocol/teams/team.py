@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TypeAlias
+from typing import ClassVar, TypeAlias
 
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -23,11 +23,16 @@ class Team:
 
     log: ChangeLog
     epochs: Mapping[bytes, Cid]
+    has_changes: ClassVar[bool] = True
 
     @property
     def id(self) -> str:
         """The `audience` of the circle's records."""
         return self.log.circle
+
+    @property
+    def root(self) -> bytes:
+        return self.log.root
 
     @property
     def name(self) -> str:
@@ -118,6 +123,16 @@ class Team:
 
     def open_links(self, now: int) -> list[bytes]:
         return [key for key in self.links if self.link_state(key, now) is JoinState.ADMITTED]
+
+    def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
+        return frozenset(seat.author for seat, _ in self.log.seats(person))
+
+    def offers_return(self, person: AuthorId) -> bool:
+        return person in self.leavers
+
+    def oldest_first(self) -> list[bytes]:
+        """List the tags of the held epochs."""
+        return sorted(self.epochs, key=lambda tag: (self.log.order(self.epochs[tag]), tag))
 
     def has_past(self, person: AuthorId) -> bool:
         return any(add.past for _, add in self.log.seats(person))

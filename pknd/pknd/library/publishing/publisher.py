@@ -45,7 +45,7 @@ from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.library.versions.editors import becomes_page
-from pknd.social.circles.team_keys import circle_key, last_key
+from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.people.service import People
 from pknd.social.trust.former_readers import ingest_own
@@ -63,9 +63,6 @@ from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.versions import head_times
-from pknd.storage.store.social.teams import (
-    known_circle,
-)
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_web_page
 
@@ -494,9 +491,9 @@ def _circle_key(
         DomainError: the user is not in the circle.
     """
     if audience in view.circles:
-        return circle_key(db, view.circles[audience])
-    circle = known_circle(db, audience) if has_left else None
-    epoch = None if circle is None else last_key(db, circle)
+        return writing_key(db, view, audience)
+    members = stored_membership(db, audience) if has_left else None
+    epoch = None if members is None else members.last_key(db)
     if epoch is None:
         raise DomainError(
             ErrorCode.CONFLICT,

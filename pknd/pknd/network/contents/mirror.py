@@ -21,7 +21,8 @@ from pknd.network.channel.peer_link import LinkClosed, PeerLink
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher, Room
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
 from pknd.network.contents.small_contents import in_requests
-from pknd.social.circles.departures import write_sealed, writing_key
+from pknd.social.circles.departures import write_sealed
+from pknd.social.circles.membership import writing_key
 from pknd.social.circles.work_report import circle_alerts
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile

@@ -8,11 +8,12 @@ from weakref import WeakKeyDictionary
 from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle
 from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_link import LinkClosed
-from pknd.social.circles.seats import change_seat, is_leaving, is_returning
+from pknd.social.circles.membership import membership
+from pknd.social.circles.seats import change_seat
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -66,7 +67,7 @@ class SeatRequests:
             await self._changed.wait(gather=_GATHER_SECONDS)
             await self._env.store.pause.wait()
             for circle, back in await self._env.store.read(self._due):
-                question = circle.log.heads if isinstance(circle, Team) else circle.last.id, back
+                question = membership(circle).version(), back
                 asked = [self._asked.setdefault(link, {}) for link in self._links_to_admins(circle)]
                 if any(one.get(circle.id) != question for one in asked):
                     for one in asked:
@@ -74,7 +75,7 @@ class SeatRequests:
                     await self.tell(circle, m.Seat(circle.id, back))
 
     def _links_to_admins(self, circle: AnyCircle) -> list[Link]:
-        admins = (circle.admins if isinstance(circle, Team) else {circle.owner}) - {self._env.keys.author}
+        admins = membership(circle).approvers() - {self._env.keys.author}
         return [one for one in self._network.links.values() if one.peer.author in admins]
 
     def _due(self, db: sqlite3.Connection) -> list[tuple[AnyCircle, bool]]:
@@ -87,7 +88,7 @@ class SeatRequests:
             (circle, choices[audience])
             for audience, circle in known_circles(db).items()
             if audience in choices
-            and (is_returning if choices[audience] else is_leaving)(db, me, circle)
+            and membership(circle).is_request_due(db, me, back=choices[audience])
             and all(one.pin != pin_of(one.secret, audience) for one in links)
         ]
 

@@ -20,16 +20,17 @@ from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import NamedCircle
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.link import Link
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
-from pknd.social.circles.continuations import follow_link
+from pknd.social.circles.continuations import follow_invitation
+from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import keys_for
-from pknd.social.circles.seats import admit_guest, link_of, managed_circle
+from pknd.social.circles.seats import admit_guest, managed_circle
+from pknd.social.circles.team_membership import invitation_act
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_at
@@ -102,7 +103,7 @@ def proved_circle(db: sqlite3.Connection, me: AuthorId, transcript: bytes, reque
     own = [
         one.circle
         for one in saved_invitations(db, own=True)
-        if one.circle and link_of(one).key == request.proof
+        if one.circle and invitation_act(one).key == request.proof
     ]
     found = own or [team.id for team in teams(db).values() if request.proof in team.links]
     # A stranger's circle may repeat the public key.
@@ -141,9 +142,10 @@ def _newest_key(
 ) -> list[bytes]:
     """Give a member the last roster and its key. The older ones follow on any connection."""
     circle = managed_circle(db, env.keys.author, audience)
-    if not isinstance(circle, NamedCircle) or removed_at(db, peer.author, peer.device) is not None:
+    if circle is None or removed_at(db, peer.author, peer.device) is not None:
         return []
-    return list(keys_for(db, env, circle, circle.readable_by(peer.author)[:1], peer.device))
+    tags = membership(circle).granted_tags(peer.author, agent=None)
+    return list(keys_for(db, env, circle, tags[:1], peer.device))
 
 
 async def enter_circle(
@@ -164,7 +166,7 @@ async def enter_circle(
         await changes.pull(host, audience, wanted=True)
 
     def join(db: sqlite3.Connection) -> bool:
-        follow_link(db, env.keys.author, audience, saved.content, link_of(saved).key)
+        follow_invitation(db, env.keys.author, audience, saved.content, invitation_act(saved).key)
         circle = known_circle(db, audience)
         if circle is None or env.keys.author not in circle.people:
             return False

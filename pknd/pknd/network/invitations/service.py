@@ -29,11 +29,11 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.links import admin_addresses
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
-from pknd.social.circles.seats import end_link, is_suspended, link_basis, link_of
-from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.membership import find_own_circle, stored_membership
+from pknd.social.circles.seats import is_suspended
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
-from pknd.social.trust.audiences import audience_label, find_own_circle
+from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
@@ -43,9 +43,6 @@ from pknd.storage.store.social.invitations import (
     remove_invitation,
     save_invitation,
     saved_invitations,
-)
-from pknd.storage.store.social.teams import (
-    team_of,
 )
 
 DEFAULT_MINUTES = 7 * 24 * 60
@@ -131,11 +128,9 @@ class InvitationDesk:
                     Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
                 )
             saved = save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
-            if circle is not None:
-                saved = replace(saved, circle=circle, basis=link_basis(db, self._env.keys.author, circle))
+            if circle is not None and (members := stored_membership(db, circle)):
+                saved = replace(saved, circle=circle, basis=members.add_invitation(db, self._env, saved))
                 note_circle(db, saved.number, circle, saved.basis)
-                if team_of(db, circle) is not None:
-                    TeamWriter(db, self._env, circle).write(link_of(saved))
             return saved
 
         made = await self._change(work)
@@ -162,7 +157,8 @@ class InvitationDesk:
                     f"there is no invitation {number}",
                     NextStep(Step.LIST_INVITATIONS),
                 )
-            end_link(db, self._env, found)
+            if members := stored_membership(db, found.circle):
+                members.end_invitation(db, self._env, found)
             remove_invitation(db, number)
             return found
 
@@ -170,7 +166,7 @@ class InvitationDesk:
 
     async def _change(self, work: Callable[[sqlite3.Connection], SavedInvitation]) -> shapes.Invitation:
         saved = await self._env.store.write(work)
-        if saved.circle and saved.circle in self._people.view.teams:
+        if saved.circle:
             await self._people.refresh()
             await self._compare(saved.circle)
         if saved.content.introducers:

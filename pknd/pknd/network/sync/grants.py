@@ -14,12 +14,12 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
 from pkn_protocol.records.rosters import ROSTER_FIELD
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.peer_link import PeerLink
+from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import farewells_for, keys_for, take_rosters
-from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices, known_epoch
 from pknd.storage.environment import Environment
@@ -65,9 +65,9 @@ class GrantKeeper:
         for named in self._people.view.circles.values():
             if author in named.people:
                 concerned |= named.people
-            if isinstance(named, Team) and not knows_only_rosters(link.peer.agent):
-                continue
-            tags = [tag for tag in named.readable_by(author) if not has_proven(tag)]
+            tags = [
+                tag for tag in membership(named).granted_tags(author, link.peer.agent) if not has_proven(tag)
+            ]
             if tags and self._people.may_get_key(named.id, author):
                 found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
         if view.circles or view.offered:

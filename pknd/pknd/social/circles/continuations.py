@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
+from typing import TypeVar
 
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
@@ -14,13 +15,18 @@ from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import write_departure
+from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.trust.audiences import circles_called
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.people import claimed_names, device_block
 from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
+
+_C = TypeVar("_C", bound=AnyCircle)
 
 
 def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) -> list[Record]:
@@ -51,11 +57,7 @@ def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
 
 
 def note_answered(db: sqlite3.Connection, offer: Team) -> None:
-    put_setting(db, f"answered:{offer.log.root.hex()}", b"1")
-
-
-def root_of(circle: AnyCircle) -> bytes:
-    return circle.log.root if isinstance(circle, Team) else ORIGINAL
+    put_setting(db, f"answered:{offer.root.hex()}", b"1")
 
 
 def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
@@ -64,12 +66,12 @@ def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) 
         one
         for one in continuations(db)
         if one.owner not in blocked
-        and get_setting(db, f"answered:{one.log.root.hex()}") is None
+        and get_setting(db, f"answered:{one.root.hex()}") is None
         and may_offer(one, known_circle(db, one.id), me)
     ]
 
 
-def alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
+def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
     """List all that the user could follow instead, the newest last: original circles and continuations."""
     continued, listed = continuations(db), named_circles(rosters(db))
     originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
@@ -78,13 +80,62 @@ def alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
         for one in (*originals, *continued)
         if one is not None
         and me in one.people
-        and ((held := known_circle(db, one.id)) is None or root_of(held) != root_of(one))
+        and ((held := known_circle(db, one.id)) is None or held.root != one.root)
     ]
 
 
-def follow_link(db: sqlite3.Connection, me: AuthorId, circle: str, link: Invitation, key: bytes) -> None:
+def follow_invitation(
+    db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
+) -> None:
     """Follow the continuation into which the inviter made a link. Any other host could invent one."""
     for one in continuations(db):
-        has_link = any(act.key == key and link.is_by(made.author) for made, act in one.log.acts(Link))
-        if one.id == circle and has_link and may_offer(one, known_circle(db, circle), me):
-            follow(db, circle, one.log.root)
+        is_invited = any(act.key == key and invitation.is_by(made.author) for made, act in one.log.acts(Link))
+        if one.id == circle and is_invited and may_offer(one, known_circle(db, circle), me):
+            follow(db, circle, one.root)
+
+
+def doubts(
+    db: sqlite3.Connection, env: Environment, view: PeopleView, old: AnyCircle, online: frozenset[AuthorId]
+) -> Iterator[str]:
+    """List the reasons not to continue a circle, which the user must confirm."""
+    if others := {one.owner for one in offers(db, view.me, view.blocked) if one.id == old.id}:
+        yield f"{view.listed(others)} already continued {old.name}, and you could join that"
+    if view.me in old.people and old.admins & online:
+        yield f"an admin of {old.name} is online, so you would split it"
+    if view.me in old.people and not old.has_past(view.me):
+        yield "you cannot read its earliest items, so newcomers would not get them"
+    if env.store.pause.is_on:
+        yield "this machine is back at an earlier state, and may list people who were removed since"
+    if behind := outdated(db, old.people - old.admins):
+        yield f"{view.listed(behind)} must update pkn to come along"
+
+
+def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
+    """Find the one offer that a name means."""
+    found = _called(view, ref, offers(db, view.me, view.blocked))
+    return found[-1] if len({one.owner for one in found}) == 1 else None
+
+
+def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | None:
+    """Find the continuation, or the original circle, that `pkn circle join` switches to; None for neither."""
+    offer, meant = (
+        offer_called(db, view, ref),
+        circles_called({**view.offered, **view.circles}, view, ref, members=True),
+    )
+    if "/" in ref:
+        return offer or (
+            None if meant else next(reversed(_called(view, ref, _alternatives(db, view.me))), None)
+        )
+    # Somebody whom an admin has added means that admin's circle, and may not have seen the offer.
+    if any(one.admins and one.id in view.offered for one in meant):
+        return None
+    # The name alone gives no further person what the user writes.
+    if offer is not None and all(one.id == offer.id and offer.people <= one.people for one in meant):
+        return offer
+    return None
+
+
+def _called(view: PeopleView, ref: str, circles: Iterable[_C]) -> list[_C]:
+    return [
+        one for one in circles if circles_called({one.id: one}, view, " ".join(ref.split()), members=True)
+    ]

@@ -13,7 +13,6 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.departures import KIND, departure_fields, departure_part
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record, Unknown
-from pknd.social.circles.team_keys import circle_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of
@@ -21,11 +20,6 @@ from pknd.storage.store.records.floors import floor_of
 from pknd.storage.store.records.former_members import former_members
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import decoded
-
-
-def writing_key(db: sqlite3.Connection, view: PeopleView, circle: str) -> EpochKey | None:
-    """Return the key that a circle's members write under; None if the user is not in it, or it has ended."""
-    return circle_key(db, view.circles[circle]) if circle in view.circles else None
 
 
 def write_sealed(
@@ -110,15 +104,11 @@ def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
                 person,
                 parts,
                 _digest(view, circle, person, records),
-                complete=_is_unseated(view, circle, person),
+                # No admin knew of such a person, so no departure will come.
+                complete=person in view.circles[circle].never_seated,
             )
     return again
 
 
-def _is_unseated(view: PeopleView, circle: str, person: AuthorId) -> bool:
-    """No remover knew of such a person, so no departure will come."""
-    return circle in view.teams and person in view.teams[circle].never_seated
-
-
 def _digest(view: PeopleView, circle: str, person: AuthorId, records: list[Record]) -> bytes:
-    return digest_of(records) + (b"void" if _is_unseated(view, circle, person) else b"")
+    return digest_of(records) + (b"void" if person in view.circles[circle].never_seated else b"")

@@ -8,16 +8,14 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
-from pknd.social.circles.rosters import write_roster
+from pknd.social.circles.rosters import without, write_roster
 from pknd.social.trust.own_circles import write_grants
 from pknd.social.trust.view import read_view
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import is_complete, removed_at
 from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
-from pknd.storage.store.social.teams import (
-    roster_circles,
-)
+from pknd.storage.store.social.teams import roster_circles
 
 MOST_REMOVALS = 5
 """Removed devices of another person that get new keys at once, within `REMOVALS_MS`."""
@@ -68,8 +66,7 @@ def renew_circles(
             continue
         end_epoch(db, view.me, circle)
         if circle in view.circles and (named := roster_circles(db, view.me).get(circle)) is not None:
-            leaving = (intruders or {}).get(circle, ())
-            members = {one: first for one, first in named.last.members.items() if one not in leaving}
+            members = without(named, (intruders or {}).get(circle, ()))
             grants += write_roster(db, env, named.name, members, begin=True)
         elif name_in(circle) is None:
             grants += write_grants(db, env, circle, view.readers(circle))

@@ -35,9 +35,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, device_block, opinions
-from pknd.storage.store.social.teams import (
-    roster_circles,
-)
+from pknd.storage.store.social.teams import roster_circles
 
 MOST_CIRCLES = 256
 """Named circles known here, beyond which only trusted people can add the user to more."""
@@ -176,8 +174,9 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
     grants: list[Record] = []
     for circle in roster_circles(db, env.keys.author).values():
         if person in circle.members.union(circle.leavers):
-            staying = {one: first for one, first in circle.last.members.items() if one != person}
-            grants += write_roster(db, env, circle.name, staying, begin=True, barred=[person])
+            grants += write_roster(
+                db, env, circle.name, without(circle, [person]), begin=True, barred=[person]
+            )
     return grants
 
 
@@ -185,7 +184,7 @@ def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[Autho
     """Find the own circles that two devices have changed at once: their rightful members, by name."""
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
-        circle.name: {one: first for one, first in circle.last.members.items() if one not in blocked}
+        circle.name: without(circle, blocked)
         for circle in roster_circles(db, me).values()
         if circle.is_forked or circle.members & blocked
     }
@@ -199,6 +198,11 @@ def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
         for name, members in forked.items()
         for grant in write_roster(db, env, name, members, begin=True)
     ]
+
+
+def without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
+    """Return a roster's members except `people`, in the form that `write_roster` takes."""
+    return {one: first for one, first in circle.last.members.items() if one not in people}
 
 
 def next_number(circle: NamedCircle | None) -> int:

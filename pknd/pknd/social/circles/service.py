@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
+from typing import Protocol
 from unicodedata import normalize
 
 from pkn_protocol.channel.messages import JoinState, Seat
@@ -20,59 +19,68 @@ from pkn_protocol.records.rosters import (
     CIRCLE_NAME_BYTES,
     MEMBER_NAME_BYTES,
     MOST_MEMBERS,
-    NamedCircle,
     is_circle_name,
     member_name,
     named_circle,
     named_circles,
 )
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.social.circles.continuations import offers
-from pknd.social.circles.continuing import Continuing, offer_called
-from pknd.social.circles.departures import write_departure, writing_key
-from pknd.social.circles.people import People
+from pknd.social.circles import continuations
+from pknd.social.circles.continuations import offer_called, offers
+from pknd.social.circles.departures import write_departure
+from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.rosters import next_number, write_roster
-from pknd.social.circles.seats import is_leaving, note_joining, note_leaving, open_links
-from pknd.social.circles.team_rosters import outdated
-from pknd.social.circles.team_writer import TeamWriter
-from pknd.social.circles.teams import TeamActs, check_size
+from pknd.social.circles.team_membership import check_size, question, refuse
+from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.circles.work_report import circle_work
-from pknd.social.trust.audiences import (
-    circle_label,
-    circles_called,
-    find_circle,
-    find_own_circle,
-    full_circle_name,
-)
+from pknd.social.trust.audiences import circle_label, circles_called, find_circle, full_circle_name
 from pknd.social.trust.member_names import RESERVED
 from pknd.social.trust.references import find_person
-from pknd.social.trust.view import PeopleView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.places import notes_in_circle
-from pknd.storage.store.social.circles import choices_of_circles, choose_circle, rosters
+from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
-from pknd.storage.store.social.teams import (
-    known_circle,
-    roster_circles,
-)
+from pknd.storage.store.social.teams import known_circle, known_circles
 
 _ROSTER_SECONDS = 5.0
 """The user waits so long for the roster of an owner who has let them come back."""
+_HANDOVER_SECONDS = 15.0
+"""Time that a leaving admin waits for members to copy the items that only this machine has."""
+_GATHER_SECONDS = 0.3
 _UNCONFIRMED = CircleRequest()
 
 
-class NamedCircles:
-    """The circles that the user made, or was added to."""
+class People(CurrentView, Protocol):
+    """The parts of the people service that circles use. That service is in a higher layer."""
 
-    def __init__(self, env: Environment, people: People) -> None:
-        self.teams = TeamActs(env, people)
-        self._continuing = Continuing(env, people, self.teams)
-        self.tell_admin: Callable[[AnyCircle, Seat], Awaitable[JoinState]]
-        """Set by the network."""
-        self._refreshed = env.store.changes.wakeup(Topic.PEOPLE)
+    online: Callable[[], frozenset[AuthorId]]
+
+    async def circles_changed(self, grants: Sequence[Record]) -> None: ...
+    async def release_circles(self, circles: Iterable[str]) -> None: ...
+    async def release_keys(self, records: Sequence[Record]) -> None: ...
+
+
+class NamedCircles:
+    """The commands for circles. The network supplies three functions.
+
+    `compare` exchanges a team's changes with its connected members, and returns those members.
+    `tell_admins` sends a request to leave or return. `ask_for_copies` asks members to copy the user's items.
+    """
+
+    def __init__(
+        self,
+        env: Environment,
+        people: People,
+        *,
+        compare: Callable[[str], Awaitable[set[AuthorId]]],
+        tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],
+        ask_for_copies: Callable[[], None],
+    ) -> None:
+        self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
         self._env = env
         self._people = people
 
@@ -83,7 +91,7 @@ class NamedCircles:
         def work(db: sqlite3.Connection) -> Circles:
             known = [
                 *view.circles.values(),
-                *(one for one in view.offered.values() if _is_offered(db, view, one)),
+                *(one for one in view.offered.values() if membership(one).is_offered(db, view.me)),
             ]
             listed = {one.id for one in known}
             known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
@@ -98,8 +106,8 @@ class NamedCircles:
 
         def work(db: sqlite3.Connection) -> Circle:
             kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
-            links = len(open_links(db, view.me, found, self._env.now()))
-            return replace(shown_circle(db, view, found), work=kept, links=links)
+            invitations = membership(found).invitations(db, view.me, self._env.now())
+            return replace(shown_circle(db, view, found), work=kept, links=len(invitations))
 
         return await self._env.store.read(work)
 
@@ -122,7 +130,7 @@ class NamedCircles:
             if holder_of_petname(db, name) is not None:
                 raise DomainError(ErrorCode.CONFLICT, f"you call a person {name!r}", "choose another name")
             earlier = known_circle(db, named_circle(view.me, name))
-            if isinstance(earlier, Team) or (earlier is not None and earlier.has_changes):
+            if earlier is not None and earlier.has_changes:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"{name!r} is the name of a team that you founded",
@@ -147,25 +155,51 @@ class NamedCircles:
 
     async def admin(self, ref: str, request: CircleRequest) -> Circle:
         """Make members admins."""
-        circle = find_own_circle(self._people.view, ref)
-        warnings = await self.teams.promote(circle, await self._named(request))
-        shown = await self.circle(ref)
+        env, view = self._env, self._people.view
+        circle, people = find_own_circle(view, ref), await self._named(request)
+        told = await self._change_members(
+            circle, lambda db, members: members.as_team(db, env).promote(db, env, view, people)
+        )
+        shown, said = await self.circle(ref), ["admins are equal: each can add and remove anybody, you too"]
+        if not all(map(circle.has_past, people)):
+            said.append("an admin also reads what was in the circle before they joined")
+        if not told:
+            said.append("no member is connected; they learn of it when this machine reaches one")
         if shown.links:
-            warnings.append(
-                "earlier links find them only on the local network or through you; make a new link"
-            )
-        return replace(shown, warnings=tuple(warnings))
+            said.append("earlier links find them only on the local network or through you; make a new link")
+        return _with_warnings(shown, *said)
 
     async def continue_(self, ref: str, request: CircleRequest) -> Circle:
-        """Continue a circle whose admins have gone, as its admin."""
-        circle, warnings = await self._continuing.begin(ref, yes=request.yes)
-        return replace(await self._present(circle), warnings=tuple(warnings))
+        """Take over a circle whose admins are gone, even if the user was removed from it."""
+        env, view, online = self._env, self._people.view, self._people.online()
+        is_member = circles_called(view.circles, view, ref)
+        found = find_circle(view, ref, view.circles if is_member else await env.store.read(known_circles))
+        await self._compare(found.id)
+
+        def work(db: sqlite3.Connection) -> tuple[AnyCircle, list[Record]]:
+            old = known_circle(db, found.id) or found
+            if view.me in old.admins:
+                raise DomainError(
+                    ErrorCode.CONFLICT, f"you are an admin of {old.name}", "it needs no other beginning"
+                )
+            if not request.yes and (
+                doubts := "; ".join(continuations.doubts(db, env, self._people.view, old, online))
+            ):
+                raise question(doubts, "talk to the members first")
+            return old, continuations.continue_circle(db, env, old)
+
+        old, records = await env.store.write(work)
+        await self._announce(old, records)
+        said = ["you are its admin; each member is asked to come along, and gets your new items only then"]
+        if old.admins:
+            said.append(f"earlier admins are out until you add them: {self._names(old.admins)}")
+        return _with_warnings(await self._present(old), *said)
 
     async def unlink(self, ref: str) -> Circle:
-        """End all links into a circle, those of other admins too."""
-        circle = find_own_circle(self._people.view, ref)
-        if isinstance(circle, Team):
-            await self.teams.end_links(circle)
+        """Revoke all invitations to a circle, including those of other admins."""
+        view = self._people.view
+        circle = find_own_circle(view, ref)
+        await self._change_members(circle, lambda db, members: members.end_invitations(db, self._env, view))
 
         def work(db: sqlite3.Connection) -> list[Record]:
             for saved in saved_invitations(db, own=True):
@@ -174,136 +208,91 @@ class NamedCircles:
             return []
 
         await self._change(work)
-        return _with_warning(await self.circle(ref), "its links no longer work")
+        return _with_warnings(await self.circle(ref), "its links no longer work")
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
-        """Add people to an own circle. They read what comes from now on, and with `past` what is there."""
-        if request.name is not None and len(request.people) != 1:
-            raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
-        name = None if request.name is None else _checked_member_name(request.name)
-        known, named = find_own_circle(self._people.view, ref), await self._named(request)
-        renames = name is not None and not request.past and named[0] in known.people
-        said = (
-            "they can read what is in the circle already"
-            if request.past
-            else "they read what comes from now on; --past gives them what is there already, too"
-        )
-        if isinstance(known, Team) or len(known.members.union(named)) > MOST_MEMBERS:
-            warnings = await self.teams.add(known, named, request, name)
-            return replace(await self.circle(ref), warnings=() if renames else (said, *warnings))
-        if renames:
-            return await self._change_members(
-                ref, request.people, lambda circle, _: circle.last.members, begin=False, name=name
-            )
-
-        def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
-            for person in people:
-                gains_past = request.past and circle.last.members.get(person, 0) > circle.last.start
-                if person in circle.people and not gains_past:
-                    raise self._conflict(f"{self._called(person)} is already in {circle.name}")
-            first = circle.last.start if request.past else next_number(circle)
-            return {**circle.last.members, **dict.fromkeys(people, first)}
-
-        found = await self._change_members(ref, request.people, members, begin=not request.past, name=name)
-        return _with_warning(found, said)
+        """Add people to a circle. They can read new items, and with `past` the earlier ones too."""
+        if request.name is not None:
+            if len(request.people) != 1:
+                raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
+            request = replace(request, name=_checked_member_name(request.name))
+        env, view = self._env, self._people.view
+        circle, people = find_own_circle(view, ref), await self._named(request)
+        await self._change_members(circle, lambda db, members: members.add(db, env, view, people, request))
+        if request.past:
+            said = ["they can read what is in the circle already"]
+        elif request.name is not None and people[0] in circle.people:
+            said = []
+        else:
+            said = ["they read what comes from now on; --past gives them what is there already, too"]
+        if former := self._names(circle.removers.intersection(people) - circle.people):
+            said.append(f"as a former admin, {former} could still remove people with an altered pkn")
+        return _with_warnings(await self.circle(ref), *said)
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
-        """Take people out of an own circle: they get nothing new."""
-
-        def members(circle: NamedCircle, people: Sequence[AuthorId]) -> Mapping[AuthorId, int]:
-            for person in people:
-                if person not in circle.members.union(circle.leavers):
-                    raise self._conflict(f"{self._called(person)} is not in {circle.name}")
-            return {one: first for one, first in circle.last.members.items() if one not in people}
-
-        known = find_own_circle(self._people.view, ref)
-        named = await self._named(request, blocked=isinstance(known, Team))
-        warnings = await self._env.store.read(lambda db: list(self._after_removal(db, known, named)))
-        if isinstance(known, Team):
-            warnings += await self.teams.remove(known, named, yes=request.yes)
-            return replace(await self.circle(ref), warnings=tuple(warnings))
-        found = await self._change_members(ref, request.people, members, begin=True)
-        return replace(found, warnings=tuple(warnings))
-
-    def _after_removal(
-        self, db: sqlite3.Connection, circle: AnyCircle, people: Sequence[AuthorId]
-    ) -> Iterator[str]:
-        """Tell the consequences of a removal that is about to happen."""
-        view = self._people.view
-        yield "they get nothing new, and keep what they have"
-        for name in sorted(map(self._called, view.trusted.intersection(people))):
-            yield f"you still trust {name}, who goes on reading what you publish to trusted people"
-        if open_links(db, view.me, circle, self._env.now()):
-            yield "the circle's links no longer work, since they may have one; make a new link for newcomers"
-
-    async def _named(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
-        if not request.people:
-            raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
-        view = self._people.view
-        return await self._env.store.read(lambda db: _found(db, view, request.people, blocked=blocked))
+        """Remove people from a circle, so that they get nothing new."""
+        env, view = self._env, self._people.view
+        circle = find_own_circle(view, ref)
+        people = await self._named(request, blocked=not membership(circle).removes_blocked)
+        said = ["they get nothing new, and keep what they have"]
+        said += (
+            f"you still trust {name}, who goes on reading what you publish to trusted people"
+            for name in sorted(view.name(one)[0] for one in view.trusted.intersection(people))
+        )
+        if await env.store.read(lambda db: membership(circle).invitations(db, view.me, env.now())):
+            said.append(
+                "the circle's links no longer work, since they may have one; make a new link for newcomers"
+            )
+        await self._change_members(
+            circle, lambda db, members: members.remove(db, env, view, people, yes=request.yes)
+        )
+        old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
+        if old and not (view.me == circle.owner and has_rosters(circle)):
+            said.append(
+                f"the older pkn of {self._names(old)} learns of removals from the founder alone,"
+                " and writes for them until then"
+            )
+        return _with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Let the withheld records of former members count, as far as they are here."""
-        view, circle = self._people.view, find_own_circle(self._people.view, ref)
+        """Accept the stored records that former members wrote too late to count."""
+        env, view = self._env, self._people.view
+        circle = find_own_circle(view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            people = _found(db, view, request.people)
-            key = (
-                TeamWriter(db, self._env, circle.id).key()
-                if isinstance(circle, Team)
-                else writing_key(db, view, circle.id)
-            )
+            people, key = _found(db, view, request.people), _current(db, circle).ensure_key(db, env)
             if not people or key is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
-            for person in people:
-                if person not in view.former_members(circle.id):
-                    raise self._conflict(f"{self._called(person)} is no former member of {circle.name}")
-            return [
-                one for person in people for one in write_departure(db, self._env, circle.id, key, person)
-            ]
+            others = [one for one in people if one not in circle.former]
+            refuse(view, others[:1], f"no former member of {circle.name}")
+            return [one for person in people for one in write_departure(db, env, circle.id, key, person)]
 
         await self._change(work)
-        return _with_warning(await self.circle(ref), "their changes up to now count for all members")
+        return _with_warnings(await self.circle(ref), "their changes up to now count for all members")
 
     async def delete(self, ref: str) -> Circle:
-        """Remove everybody from an own circle, and the circle from the list."""
-        circle = find_own_circle(self._people.view, ref)
-
-        def work(db: sqlite3.Connection) -> list[Record]:
-            choose_circle(db, circle.id, is_in=False)
-            return (
-                [] if isinstance(circle, Team) else write_roster(db, self._env, circle.name, {}, begin=True)
-            )
-
-        before = await self.circle(ref)
-        if isinstance(circle, Team):
-            await self.teams.empty(circle)
-        await self._change(work)
-        return _with_warning(before, "its members get nothing new, and keep what they have")
+        """Remove all members of a circle, and stop listing it."""
+        view = self._people.view
+        circle, before = find_own_circle(view, ref), await self.circle(ref)
+        await self._change_members(circle, lambda db, members: members.clear(db, self._env, view))
+        await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=False))
+        await self._people.circles_changed(())
+        return _with_warnings(before, "its members get nothing new, and keep what they have")
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
-        """Leave a circle: nothing of it comes any more."""
-        if (offer := await self._continuing.decline(ref)) is not None:
-            return _with_warning(
-                await self._present(offer), f"you are no longer asked to follow {self._called(offer.owner)}"
-            )
-        circle = find_circle(self._people.view, ref)
-        me = self._people.view.me
-        if isinstance(circle, Team):
-            await self.teams.hand_over(circle, yes=request.yes)
-        elif circle.owner == me:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"{circle.name} is your own circle",
-                "delete it, or name another admin first",
-            )
-        await self._env.store.write(lambda db: note_leaving(db, me, circle))
+        """Leave a circle, or decline a continuation that is given by its full name."""
+        store, view = self._env.store, self._people.view
+        if "/" in ref and (offer := await store.read(lambda db: offer_called(db, view, ref))):
+            await store.write(lambda db: continuations.note_answered(db, offer))
+            said = f"you are no longer asked to follow {self._names([offer.owner])}"
+            return _with_warnings(await self._present(offer), said)
+        circle = find_circle(view, ref)
+        await self._hand_over(circle, yes=request.yes)
+        await store.write(lambda db: membership(circle).note_choice(db, view.me, is_in=False))
         # The new view ends the connections to the members.
-        is_refused = (
-            await self.tell_admin(circle, Seat(circle.id)) is JoinState.UNKNOWN and me in circle.admins
-        )
-        if is_refused:
-            await self._env.store.write(lambda db: choose_circle(db, circle.id, is_in=True))
+        state = await self._tell_admins(circle, Seat(circle.id))
+        if is_refused := state is JoinState.UNKNOWN and view.me in circle.admins:
+            await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
         await self._people.circles_changed(())
         if is_refused:
             raise DomainError(
@@ -314,35 +303,71 @@ class NamedCircles:
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
-        """Be in a circle again, or in one of somebody whom the user does not trust."""
-        if (followed := await self._continuing.come_along(ref)) is not None:
-            return replace(await self._present(followed[0]), warnings=tuple(followed[1]))
-        view = self._people.view
+        """Join a circle that the user left or was added to by an untrusted person, or a continuation."""
+        store, view = self._env.store, self._people.view
+        if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
+            await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
+            await self._announce(chosen, [])
+            said = [f"the admins of {chosen.name} are now: {self._names(chosen.admins) or 'none'}"]
+            if (before := view.circles.get(chosen.id)) is not None:
+                said.append(f"to go back, join {full_circle_name(view, before)}")
+            return _with_warnings(await self._present(chosen), *said)
         known = view.offered if circles_called(view.offered, view, ref) else view.circles
         circle = find_circle(view, ref, known)
-        await self._env.store.write(lambda db: note_joining(db, view.me, circle))
+        await store.write(lambda db: membership(circle).note_choice(db, view.me, is_in=True))
         await self._people.circles_changed(())
         joined = await self._present(circle)
         if view.me in circle.admins:
             return joined
         # Also if the roster here lists the user: the one that does not may be on its way.
-        state, owner = (
-            await self.tell_admin(circle, Seat(circle.id, back=True)),
-            "an admin" if isinstance(circle, Team) else view.name(circle.owner)[0],
-        )
+        state = await self._tell_admins(circle, Seat(circle.id, back=True))
         if joined.joined or state is JoinState.ADMITTED:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_ROSTER_SECONDS):
-                    while circle.id not in self._people.view.circles:
-                        await self._refreshed.wait()
+            await store.changes.until(
+                lambda: circle.id in self._people.view.circles, Topic.PEOPLE, seconds=_ROSTER_SECONDS
+            )
             return await self._present(circle)
+        admin = membership(circle).approver_name(view)
         if state is JoinState.NOT_NOW:
-            return _with_warning(joined, f"you are back as soon as this machine reaches {owner}")
+            return _with_warnings(joined, f"you are back as soon as this machine reaches {admin}")
         raise DomainError(
             ErrorCode.CONFLICT,
             f"you cannot come back to {circle.name} by yourself",
-            f"ask {owner} to add you",
+            f"ask {admin} to add you",
         )
+
+    async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
+        """Check that the user can leave. For an admin, wait until members have copies of their items."""
+        store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
+        circle = await store.read(lambda db: known_circle(db, circle.id)) or circle
+        await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
+        if view.me not in circle.admins:
+            return
+        copied = await store.changes.until(
+            lambda: self._is_copied(circle),
+            Topic.COMMITS,
+            Topic.CONNECTIONS,
+            seconds=_HANDOVER_SECONDS,
+            gather=_GATHER_SECONDS,
+        )
+        if not (copied or yes):
+            raise question(
+                f"some of your items in {circle.name} are on this machine only",
+                "wait until the circle lists none",
+            )
+
+    async def _is_copied(self, circle: AnyCircle) -> bool:
+        """Tell whether another machine has each of the user's items. If not, ask members for copies."""
+        view = self._people.view
+        work = await self._env.store.read(lambda db: circle_work(db, view, circle.id, now=self._env.now()))
+        if is_missing := any(one.author == did_key(view.me) for one in work.single):
+            self._ask_for_copies()
+        return not is_missing
+
+    async def _named(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
+        if not request.people:
+            raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
+        view = self._people.view
+        return await self._env.store.read(lambda db: _found(db, view, request.people, blocked=blocked))
 
     async def _present(self, circle: AnyCircle) -> Circle:
         view = self._people.view
@@ -350,39 +375,29 @@ class NamedCircles:
         return await self._env.store.read(lambda db: shown_circle(db, view, known))
 
     async def _change_members(
-        self,
-        ref: str,
-        refs: Sequence[str],
-        members: Callable[[NamedCircle, Sequence[AuthorId]], Mapping[AuthorId, int]],
-        *,
-        begin: bool,
-        name: str | None = None,
-    ) -> Circle:
-        view, circle = self._people.view, find_own_circle(self._people.view, ref)
+        self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
+    ) -> set[AuthorId]:
+        """Fetch the other admins' changes, do `work`, and return the members who have received the result."""
+        await self._compare(circle.id)
+        records = await self._env.store.write(lambda db: work(db, _current(db, circle)))
+        return set() if records is None else await self._announce(circle, records)
 
-        def work(db: sqlite3.Connection) -> list[Record]:
-            people = _found(db, view, refs)
-            present = roster_circles(db, view.me).get(circle.id)
-            if present is None or len(after := members(present, people)) > MOST_MEMBERS:
-                raise DomainError(ErrorCode.CONFLICT, f"{circle.name} has just changed", "try again")
-            names = None if name is None else {people[0]: name}
-            barred = set(people) - after.keys()
-            return write_roster(db, self._env, circle.name, after, begin=begin, names=names, barred=barred)
-
-        await self._change(work)
-        return await self.circle(ref)
+    async def _announce(self, circle: AnyCircle, records: Sequence[Record]) -> set[AuthorId]:
+        await self._people.circles_changed(records)
+        await self._people.release_circles([circle.id])
+        return await self._compare(circle.id)
 
     async def _change(self, work: Callable[[sqlite3.Connection], list[Record]]) -> None:
         grants = await self._env.store.write(work)
         await self._people.circles_changed(grants)
         await self._people.release_keys(grants)
 
-    def _called(self, person: AuthorId) -> str:
-        return self._people.view.name(person)[0]
+    def _names(self, people: Iterable[AuthorId]) -> str:
+        return self._people.view.listed(people)
 
-    @staticmethod
-    def _conflict(message: str) -> DomainError:
-        return DomainError(ErrorCode.CONFLICT, message, "nothing was changed")
+
+def _current(db: sqlite3.Connection, circle: AnyCircle) -> Membership:
+    return membership(known_circle(db, circle.id) or circle)
 
 
 def _checked_name(typed: str) -> str:
@@ -407,14 +422,6 @@ def _checked_member_name(typed: str) -> str:
             f"choose a name without a slash, of at most {MEMBER_NAME_BYTES} bytes",
         )
     return name
-
-
-def _is_offered(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> bool:
-    """Tell a circle that the user can join from one that they deleted, or left as an admin."""
-    if isinstance(circle, Team):
-        has_left = choices_of_circles(db).get(circle.id) is False and is_leaving(db, view.me, circle)
-        return view.me in circle.people.union(circle.leavers) and not (has_left and view.me in circle.admins)
-    return circle.owner != view.me
 
 
 def _found(
@@ -483,5 +490,5 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
     )
 
 
-def _with_warning(circle: Circle, text: str) -> Circle:
-    return replace(circle, warnings=(text,))
+def _with_warnings(circle: Circle, *texts: str) -> Circle:
+    return replace(circle, warnings=texts)

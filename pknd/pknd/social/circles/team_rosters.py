@@ -32,8 +32,8 @@ def outdated(db: sqlite3.Connection, people: Collection[AuthorId]) -> set[Author
 
 
 def has_rosters(circle: AnyCircle) -> bool:
-    is_continued = isinstance(circle, Team) and bool(circle.log.root)
-    return not is_continued and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
+    """Tell whether the founder still writes rosters, which pkn 0.1 and 0.2 need."""
+    return not circle.root and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:

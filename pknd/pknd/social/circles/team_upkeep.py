@@ -9,9 +9,8 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import Act, Lost, Remove
 from pkn_protocol.teams.team import Team
-from pknd.social.circles.team_keys import circle_key, losses
 from pknd.social.circles.team_rosters import missed_in_rosters, rosters_due
-from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.team_writer import TeamWriter, losses, team_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_at
@@ -85,7 +84,7 @@ def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     if team is None or me not in {team.owner, *team.admins} or not may_act(db, env, team):
         return False
     # Plain members make a key only when they write: all of them would do it at once.
-    return circle_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
+    return team_key(db, team) is None or rosters_due(db, me, team) or bool(_due(db, me, team, env.now()))
 
 
 def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Iterable
 
 from pkn_protocol.control.errors import ErrorCode
@@ -11,17 +12,32 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle
-from pkn_protocol.teams.changes import Act, Add, Former, Key, Link, Merge, epoch_key, secret_hash
+from pkn_protocol.teams.changes import (
+    RETRACTION_BYTES,
+    Act,
+    Add,
+    Former,
+    Key,
+    Link,
+    Lost,
+    Merge,
+    epoch_key,
+    secret_hash,
+)
 from pkn_protocol.teams.log import MOST_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.departures import write_departure
-from pknd.social.circles.team_keys import circle_key, unnoted_losses
 from pknd.social.circles.team_rosters import repeat_in_rosters, rosters_due, unlisted_epochs
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.removed_devices import removal_notices, removed_at
+from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import claimed_names, device_block
 from pknd.storage.store.social.teams import add_changes, add_secret, team_of
+
+MOST_LOSSES = 32
+"""Limit on one person's removed devices that force a new key. More are likely an attempt to fill the log."""
 
 
 class TeamWriter:
@@ -48,7 +64,7 @@ class TeamWriter:
             )
         self._seen |= team.people
         try:
-            for act in (*unnoted_losses(db, team), *acts):
+            for act in (*_unnoted_losses(db, team), *acts):
                 log = log.signed(act, author=keys.author, key=keys.device_key, time=now)
         except NotEntitled:
             if len(log.changes) >= MOST_CHANGES:
@@ -81,7 +97,7 @@ class TeamWriter:
 
     def key(self) -> EpochKey:
         """Return the key to write under, and make it if there is none."""
-        if (known := circle_key(self._db, self.team)) is not None:
+        if (known := team_key(self._db, self.team)) is not None:
             return known
         secret = self._env.random_bytes(KEY_BYTES)
         self.write(Key(secret_hash(secret)))
@@ -100,3 +116,30 @@ class TeamWriter:
         for person in sorted(self._seen - self.team.people):
             records += write_departure(db, env, self._circle, key, person)
         return records
+
+
+def team_key(db: sqlite3.Connection, team: Team) -> EpochKey | None:
+    """Read the key that encrypts new records; None if a new key is needed."""
+    return None if _unnoted_losses(db, team) else stored_key(db, team.writing_tag)
+
+
+def stored_key(db: sqlite3.Connection, tag: bytes | None) -> EpochKey | None:
+    epoch = None if tag is None else epoch_of(db, tag)
+    return None if epoch is None else epoch.key
+
+
+def losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
+    """List the members' removed devices."""
+    return [
+        Lost(decoded(block)) for block in removal_notices(db, team.people) if len(block) <= RETRACTION_BYTES
+    ]
+
+
+def _unnoted_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
+    """List the members' removed devices that are not in the team's log yet."""
+    noted, found = Counter(person for person, _ in team.log.lost), []
+    for loss in losses(db, team):
+        if loss.device not in team.log.lost and noted[loss.retraction.author] < MOST_LOSSES:
+            noted[loss.retraction.author] += 1
+            found.append(loss)
+    return found

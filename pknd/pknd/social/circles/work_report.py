@@ -10,9 +10,10 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.holders import kept_files
+from pknd.social.circles.membership import membership
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
@@ -71,7 +72,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         if view.me in circle.admins and _withheld(db, view, audience):
             text = f"{name} has late changes by former members, which count only if you accept them"
             alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
-        if isinstance(circle, Team) and view.me in circle.admins:
+        if view.me in circle.admins and not membership(circle).removes_blocked:
             alerts += _seat_alerts(view, circle, name)
     for offer in offers(db, view.me, view.blocked):
         # A stranger must not raise an alert by inventing a circle.
@@ -83,12 +84,12 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
     return alerts
 
 
-def _seat_alerts(view: PeopleView, team: Team, name: str) -> Iterator[Alert]:
+def _seat_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Alert]:
     for code, people, text in (
-        ("circle-blocked", view.blocked & team.people, f"blocked people read {name} until you remove them"),
+        ("circle-blocked", view.blocked & circle.people, f"blocked people read {name} until you remove them"),
         (
             "circle-voided",
-            team.voided,
+            circle.voided,
             f"{name} lost people whom a removed admin or machine added; add or remove them",
         ),
     ):

@@ -9,7 +9,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
 from pknd.social.trust.member_names import ME, RESERVED
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
@@ -137,32 +137,6 @@ def find_member(view: PeopleView, typed: str) -> AuthorId | None:
             tuple(Candidate(did_key(one), view.name(one)[0]) for one in found),
         )
     return found[0] if found else None
-
-
-def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:
-    """Find a circle whose members the user may change. Raises DomainError."""
-    circle = find_circle(view, typed)
-    if isinstance(circle, Team):
-        if view.me not in circle.admins:
-            admins = " or ".join(sorted(view.name(one)[0] for one in circle.admins))
-            raise DomainError(
-                ErrorCode.NOT_YOURS,
-                f"only an admin of {circle.name} can change who is in it",
-                f"ask {admins}" if admins else "it has none left, so any member can continue it",
-            )
-    elif circle.has_changes:
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"this machine lacks the latest changes of {circle.name}",
-            "connect to a member first",
-        )
-    elif circle.owner != view.me:
-        raise DomainError(
-            ErrorCode.NOT_YOURS,
-            f"only {view.name(circle.owner)[0]}, who made {circle.name}, can change who is in it",
-            "make a circle of your own",
-        )
-    return circle
 
 
 def circles_called(

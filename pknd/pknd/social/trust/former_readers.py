@@ -19,10 +19,7 @@ from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import author_of
-from pknd.storage.store.social.teams import (
-    known_circle,
-    teams,
-)
+from pknd.storage.store.social.teams import known_circle, teams
 
 
 def ingest_own(

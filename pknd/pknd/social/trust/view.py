@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Protocol
@@ -23,10 +23,7 @@ from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
-from pknd.storage.store.social.teams import (
-    known_circles,
-    teams,
-)
+from pknd.storage.store.social.teams import known_circles, teams
 
 
 @dataclass(frozen=True)
@@ -81,6 +78,10 @@ class PeopleView:
         if claimed is None:
             return did_key(author)[8:20], False
         return claimed, author != self.me
+
+    def listed(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
+        """Join the names of people in alphabetical order, for a message."""
+        return separator.join(sorted(self.name(one)[0] for one in people))
 
     @cached_property
     def trusted(self) -> frozenset[AuthorId]:
@@ -196,12 +197,10 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     """Tell whether the user takes part in a circle that lists them: by choice, or by trust in its admin."""
     if (choice := choices_of_circles(db).get(circle.id)) is not None:
         return choice
-    sponsors = {circle.owner}
-    if isinstance(circle, Team):
-        # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
-        sponsors = {seat.author for seat, _ in circle.log.seats(me)}
-        if circle.admins - sponsors and noted_circles(db, me).get(circle.id):
-            return True
+    sponsors = circle.added_by(me)
+    # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
+    if circle.admins - sponsors and noted_circles(db, me).get(circle.id):
+        return True
     trusted = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
     return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
 
@@ -214,7 +213,7 @@ def _circles(db: sqlite3.Connection, me: AuthorId) -> tuple[dict[str, AnyCircle]
     for name, circle in known_circles(db).items():
         if me in circle.people:
             (mine if is_in(db, me, circle) else offered)[name] = circle
-        elif choices.get(name) is False or (isinstance(circle, Team) and me in circle.leavers):
+        elif choices.get(name) is False or circle.offers_return(me):
             # An admin has taken the user out at their wish, and may let them come back.
             offered[name] = circle
     return mine, offered

@@ -1,0 +1,220 @@
+"""Membership of a circle with one owner, who signs the whole member list (the roster)."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Sequence
+from hashlib import blake2b
+from typing import ClassVar
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import MOST_MEMBERS, NamedCircle
+from pkn_protocol.teams.changes import Add, Link
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.social.circles.rosters import next_number, without, write_roster
+from pknd.social.circles.team_membership import Decision, TeamMembership, invitation_act, refuse
+from pknd.social.circles.team_rosters import outdated
+from pknd.social.circles.team_upkeep import note_compared
+from pknd.social.circles.team_writer import TeamWriter, stored_key
+from pknd.social.trust.view import PeopleView, is_in
+from pknd.storage.environment import Environment
+from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.social.circles import choose_circle, rosters
+from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
+
+MOST_RETURNS = 5
+"""Limit on how often a person rejoins without the owner's help. Each time they leave, all need a new key."""
+
+
+@value_class
+class RosterMembership:
+    """The `Membership` of a circle with one owner. Its invitations exist only on the owner's machine."""
+
+    circle: NamedCircle
+    removes_blocked: ClassVar[bool] = True
+
+    def check_admin(self, view: PeopleView) -> None:
+        name, owner = self.circle.name, self.circle.owner
+        if self.circle.has_changes:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"this machine lacks the latest changes of {name}",
+                "connect to a member first",
+            )
+        if owner != view.me:
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                f"only {view.name(owner)[0]}, who made {name}, can change who is in it",
+                "make a circle of your own",
+            )
+
+    def add(
+        self,
+        db: sqlite3.Connection,
+        env: Environment,
+        view: PeopleView,
+        people: Sequence[AuthorId],
+        how: CircleRequest,
+    ) -> list[Record]:
+        circle, members = self.circle, self.circle.last.members
+        if len(circle.members.union(people)) > MOST_MEMBERS:
+            return self.as_team(db, env).add(db, env, view, people, how)
+        names = None if how.name is None else {people[0]: how.name}
+        if names and not how.past and people[0] in circle.people:
+            return write_roster(db, env, self._name(), members, begin=False, names=names)
+        idle = [one for one in people if one in circle.people and (circle.has_past(one) or not how.past)]
+        refuse(view, idle[:1], f"already in {circle.name}")
+        added = dict.fromkeys(people, circle.last.start if how.past else next_number(circle))
+        return write_roster(db, env, self._name(), {**members, **added}, begin=not how.past, names=names)
+
+    def remove(
+        self,
+        db: sqlite3.Connection,
+        env: Environment,
+        view: PeopleView,
+        people: Sequence[AuthorId],
+        *,
+        yes: bool,
+    ) -> list[Record]:
+        known = self.circle.members.union(self.circle.leavers)
+        refuse(view, [one for one in people if one not in known][:1], f"not in {self.circle.name}")
+        return write_roster(db, env, self._name(), without(self.circle, people), begin=True, barred=people)
+
+    def clear(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+        choose_circle(db, self.circle.id, is_in=False)
+        return write_roster(db, env, self._name(), {}, begin=True)
+
+    def as_team(self, db: sqlite3.Connection, env: Environment) -> TeamMembership:
+        needs = f"a second admin, or more than {MOST_MEMBERS} members,"
+        if env.store.pause.is_on:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{needs} must wait while sharing is paused",
+                "review this machine's state first",
+            )
+        if outdated(db, [env.keys.author]):
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{needs} needs a newer pkn on another machine of yours",
+                "update and connect it, or remove that device",
+            )
+        writer = TeamWriter(db, env, self.circle.id)
+        writer.take_over(self.circle, self.invitations(db, env.keys.author, env.now()))
+        note_compared(db, self.circle.id, env.now())
+        return TeamMembership(writer.team)
+
+    def key(self, db: sqlite3.Connection) -> EpochKey | None:
+        return stored_key(db, self.circle.last.tag)
+
+    last_key = key
+
+    def ensure_key(self, db: sqlite3.Connection, env: Environment) -> EpochKey | None:
+        return self.key(db)
+
+    def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
+        return self.circle.readable_by(person)
+
+    def invitations(self, db: sqlite3.Connection, me: AuthorId, now: int) -> list[Link]:
+        return [
+            invitation_act(one)
+            for one in saved_invitations(db, own=True)
+            if one.circle == self.circle.id
+            and one.content.expires > now
+            and not self.is_suspended(db, me, one)
+        ]
+
+    def add_invitation(
+        self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation
+    ) -> bytes | None:
+        return self._basis(db, env.keys.author)
+
+    def end_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+        return None
+
+    def end_invitations(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> None:
+        return None
+
+    def is_suspended(self, db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+        return saved.basis != self._basis(db, me)
+
+    def shared_invitation(
+        self, db: sqlite3.Connection, env: Environment, key: bytes, saved: SavedInvitation | None
+    ) -> None:
+        return None
+
+    def admit(self, db: sqlite3.Connection, env: Environment, add: Add) -> Decision:
+        circle = self.circle
+        if len(circle.members | {add.person}) <= MOST_MEMBERS:
+            members = {**circle.last.members, add.person: add.first or circle.last.start}
+            names = {add.person: add.name} if add.name else {}
+            return JoinState.ADMITTED, write_roster(db, env, circle.name, members, begin=False, names=names)
+        # Only the user decides to leave earlier programs behind.
+        if outdated(db, circle.people | {add.person}):
+            return JoinState.FULL, None
+        if env.store.pause.is_on:
+            return JoinState.NOT_NOW, None
+        return self.as_team(db, env).admit(db, env, add)
+
+    def change_seat(
+        self, db: sqlite3.Connection, env: Environment, person: AuthorId, *, back: bool
+    ) -> Decision:
+        circle = self.circle
+        if not back:
+            staying = without(circle, [person])
+            return JoinState.ADMITTED, write_roster(db, env, circle.name, staying, begin=True, quits=True)
+        stays = {one.membership.joined.get(person) for one in rosters(db) if one.circle == circle.id} - {None}
+        if len(stays) > MOST_RETURNS:
+            return JoinState.UNKNOWN, None
+        first = circle.leavers[person]
+        return self.admit(db, env, Add(person, past=first <= circle.last.start, first=first))
+
+    def check_leaving(
+        self, db: sqlite3.Connection, view: PeopleView, reached: set[AuthorId], *, yes: bool
+    ) -> None:
+        if self.circle.owner == view.me:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"{self.circle.name} is your own circle",
+                "delete it, or name another admin first",
+            )
+
+    def note_choice(self, db: sqlite3.Connection, me: AuthorId, *, is_in: bool) -> None:
+        choose_circle(db, self.circle.id, is_in=is_in)
+
+    def is_request_due(self, db: sqlite3.Connection, me: AuthorId, *, back: bool) -> bool:
+        return me not in self.circle.people if back else me in self.circle.members
+
+    def is_offered(self, db: sqlite3.Connection, me: AuthorId) -> bool:
+        return self.circle.owner != me
+
+    def approvers(self) -> frozenset[AuthorId]:
+        return frozenset({self.circle.owner})
+
+    def approver_name(self, view: PeopleView) -> str:
+        return view.name(self.circle.owner)[0]
+
+    def version(self) -> object:
+        return self.circle.last.id
+
+    def _name(self) -> str:
+        """Return the name for a new roster, unless another device has just made the circle a team."""
+        if self.circle.has_changes:
+            raise DomainError(ErrorCode.CONFLICT, f"{self.circle.name} has just changed", "try again")
+        return self.circle.name
+
+    def _basis(self, db: sqlite3.Connection, me: AuthorId) -> bytes | None:
+        """Hash the events that suspend invitations: removals of people and own devices, and restores."""
+        circle, rollback = self.circle, last_rollback(db)
+        if me not in circle.admins or not is_in(db, me, circle):
+            return None
+        devices = sorted(device.hex() for author, device in removed_devices(db) if author == me)
+        events = [circle.last.start, sorted(circle.removals), devices, rollback and rollback.time]
+        return blake2b(json.dumps(events).encode(), digest_size=16).digest()

@@ -1,0 +1,267 @@
+"""Membership of a team: a circle with several admins, who sign changes into a shared log."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable, Sequence
+from typing import ClassVar
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.invitations.links import link_key
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import MOST_MEMBERS
+from pkn_protocol.teams.changes import Act, Add, Link, Remove
+from pkn_protocol.teams.log import MOST_PEOPLE
+from pkn_protocol.teams.team import Team
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.social.circles.team_rosters import has_rosters, knows_only_rosters, outdated
+from pknd.social.circles.team_upkeep import compared_at, is_recent, may_act
+from pknd.social.circles.team_writer import TeamWriter, stored_key, team_key
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.social.invitations import SavedInvitation
+
+_JUST_COMPARED_MS = 10 * 60_000
+
+Decision = tuple[JoinState, list[Record] | None]
+"""The answer to a peer's request, and the records written for it; None if nothing changed."""
+
+
+@value_class
+class TeamMembership:
+    """The `Membership` of a team. Its invitations are in the log, so any admin can admit a guest."""
+
+    team: Team
+    removes_blocked: ClassVar[bool] = False
+
+    def check_admin(self, view: PeopleView) -> None:
+        if view.me not in self.team.admins:
+            admins = view.listed(self.team.admins, " or ")
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                f"only an admin of {self.team.name} can change who is in it",
+                f"ask {admins}" if admins else "it has none left, so any member can continue it",
+            )
+
+    def promote(
+        self, db: sqlite3.Connection, env: Environment, view: PeopleView, people: Sequence[AuthorId]
+    ) -> list[Record]:
+        """Make members admins. They get the earlier keys, because they must list what leavers wrote."""
+        team = self.team
+        refuse(view, set(people) - team.people, f"not in {team.name}", "add them first")
+        refuse(view, team.admins.intersection(people), f"already an admin of {team.name}")
+        refuse(
+            view, outdated(db, people), "using a pkn that is too old for an admin", "ask them to update it"
+        )
+        return self._write(db, env, view, [Add(one, admin=True) for one in people], yes=False)
+
+    def add(
+        self,
+        db: sqlite3.Connection,
+        env: Environment,
+        view: PeopleView,
+        people: Sequence[AuthorId],
+        how: CircleRequest,
+    ) -> list[Record]:
+        team, names = self.team, {**view.names, **self.team.names}
+        if how.name is None:
+            idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
+            refuse(view, idle, f"already in {team.name}")
+        if not team.people.issuperset(people):
+            check_size(len(team.people.union(people)))
+        acts = [
+            Add(one, how.name or names.get(one, ""), past=how.past or team.has_past(one)) for one in people
+        ]
+        return self._write(db, env, view, acts, yes=how.yes)
+
+    def remove(
+        self,
+        db: sqlite3.Connection,
+        env: Environment,
+        view: PeopleView,
+        people: Sequence[AuthorId],
+        *,
+        yes: bool,
+    ) -> list[Record]:
+        team = self.team
+        refuse(view, set(people).difference(team.people, team.leavers, team.voided), f"not in {team.name}")
+        admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
+        is_current = is_recent(db, compared_at(db, team.id), env.now(), _JUST_COMPARED_MS)
+        if admins and others and not (yes or is_current):
+            raise question(
+                f"no member of {team.name} is connected,"
+                f" so people whom {view.listed(admins)} added lately would be out too",
+                "connect to a member first",
+            )
+        return self._write(db, env, view, map(Remove, people), yes=yes)
+
+    def clear(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+        team, hint = self.team, "leave the circle, or remove them first"
+        refuse(view, team.admins - {view.me}, f"in charge of {team.name} too", hint)
+        acts = [*self._revocations(), *map(Remove, sorted(team.people - {view.me}))]
+        return self._write(db, env, view, acts, yes=True)
+
+    def as_team(self, db: sqlite3.Connection, env: Environment) -> TeamMembership:
+        return self
+
+    def key(self, db: sqlite3.Connection) -> EpochKey | None:
+        return team_key(db, self.team)
+
+    def ensure_key(self, db: sqlite3.Connection, env: Environment) -> EpochKey:
+        return TeamWriter(db, env, self.team.id).key()
+
+    def last_key(self, db: sqlite3.Connection) -> EpochKey | None:
+        return stored_key(db, next(reversed(list(self.team.epochs)), None))
+
+    def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
+        # Newer programs get the keys with the log.
+        return self.team.readable_by(person) if knows_only_rosters(agent) else []
+
+    def invitations(self, db: sqlite3.Connection, me: AuthorId, now: int) -> list[Link]:
+        return [Link(key, self.team.links[key][0]) for key in self.team.open_links(now)]
+
+    def add_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+        TeamWriter(db, env, self.team.id).write(invitation_act(saved))
+
+    def end_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+        key = invitation_act(saved).key
+        if key in self.team.open_links(0 if env.keys.author in self.team.admins else env.now()):
+            TeamWriter(db, env, self.team.id).write(Link(key, 0))
+
+    def end_invitations(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+        return self._write(db, env, view, self._revocations(), yes=False)
+
+    def is_suspended(self, db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+        return self.team.link_state(invitation_act(saved).key, 0) is not JoinState.ADMITTED
+
+    def shared_invitation(
+        self, db: sqlite3.Connection, env: Environment, key: bytes, saved: SavedInvitation | None
+    ) -> JoinState | None:
+        if key not in self.team.links:
+            return None
+        state = self.team.link_state(key, env.now())
+        is_new = saved is not None and is_recent(db, saved.made, env.now())
+        if state is JoinState.ADMITTED and not (is_new or may_act(db, env, self.team)):
+            return JoinState.NOT_NOW
+        return state
+
+    def admit(self, db: sqlite3.Connection, env: Environment, add: Add) -> Decision:
+        people = self.team.people | {add.person}
+        ends_rosters = has_rosters(self.team) and len(people) - 1 > MOST_MEMBERS
+        # Only the user decides to leave earlier programs behind.
+        if len(people) > MOST_PEOPLE or (ends_rosters and outdated(db, people)):
+            return JoinState.FULL, None
+        return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
+
+    def change_seat(
+        self, db: sqlite3.Connection, env: Environment, person: AuthorId, *, back: bool
+    ) -> Decision:
+        if not may_act(db, env, self.team):
+            return JoinState.NOT_NOW, None
+        if back:
+            return self.admit(db, env, Add(person, past=self.team.leavers[person]))
+        return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, quit=True))
+
+    def check_leaving(
+        self, db: sqlite3.Connection, view: PeopleView, reached: set[AuthorId], *, yes: bool
+    ) -> None:
+        team, me = self.team, view.me
+        if team.admins == {me}:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"you are the last admin of {team.name}",
+                "name another admin first, or delete the circle",
+            )
+        if me == team.owner and has_rosters(team) and not yes:
+            _ask_for_outdated(db, view, team)
+        if me in team.admins and not reached & team.admins:
+            raise DomainError(
+                ErrorCode.CONFLICT,
+                f"no other admin of {team.name} is connected to take over",
+                f"try again when one is online, or ask one to remove you: {view.listed(team.admins - {me})}",
+            )
+
+    def note_choice(self, db: sqlite3.Connection, me: AuthorId, *, is_in: bool) -> None:
+        team = self.team
+        choose_circle(db, team.id, is_in=is_in)
+        # The user gives up the seats that they know of. A later seat is an offer to come back.
+        if not (is_in and me in team.people):
+            seats = " ".join(one.id.hex() for one, _ in team.log.all_seats(me))
+            put_setting(db, f"leaving:{team.id}", seats.encode())
+
+    def is_request_due(self, db: sqlite3.Connection, me: AuthorId, *, back: bool) -> bool:
+        log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
+        if back:
+            # A choice from a backup may be older than the user's last seat.
+            return me not in self.team.people and all(
+                one.id.hex() in given_up for one, _ in log.all_seats(me)
+            )
+        return any(one.id.hex() in given_up or not log.removals(me) for one, _ in log.seats(me))
+
+    def is_offered(self, db: sqlite3.Connection, me: AuthorId) -> bool:
+        team = self.team
+        has_left = choices_of_circles(db).get(team.id) is False and self.is_request_due(db, me, back=False)
+        return me in team.people.union(team.leavers) and not (has_left and me in team.admins)
+
+    def approvers(self) -> frozenset[AuthorId]:
+        return self.team.admins
+
+    def approver_name(self, view: PeopleView) -> str:
+        return "an admin"
+
+    def version(self) -> object:
+        return self.team.log.heads
+
+    def _revocations(self) -> list[Act]:
+        # Expired ones too: the clock of this machine may be ahead.
+        return [Link(key, 0) for key in self.team.open_links(0)]
+
+    def _write(
+        self, db: sqlite3.Connection, env: Environment, view: PeopleView, acts: Iterable[Act], *, yes: bool
+    ) -> list[Record]:
+        writer = TeamWriter(db, env, self.team.id)
+        writer.write(*acts)
+        if has_rosters(self.team) and not has_rosters(writer.team) and not yes:
+            _ask_for_outdated(db, view, writer.team)
+        return writer.finish()
+
+
+def invitation_act(saved: SavedInvitation) -> Link:
+    """Describe an invitation as the log has it: its public key and expiry time."""
+    return Link(link_key(saved.content.secret).public, saved.content.expires)
+
+
+def check_size(people: int) -> None:
+    if people > MOST_PEOPLE:
+        raise DomainError(
+            ErrorCode.TOO_MANY, f"a circle has at most {MOST_PEOPLE} people", "make a second one"
+        )
+
+
+def refuse(
+    view: PeopleView, people: Collection[AuthorId], fact: str, hint: str = "nothing was changed"
+) -> None:
+    """Raise the error "NAME is FACT" for one of `people`, unless there are none."""
+    if people:
+        raise DomainError(ErrorCode.CONFLICT, f"{view.name(min(people))[0]} is {fact}", hint)
+
+
+def question(consequence: str, otherwise: str) -> DomainError:
+    """Make the error that asks the user to confirm a command."""
+    return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)))
+
+
+def _ask_for_outdated(db: sqlite3.Connection, view: PeopleView, team: Team) -> None:
+    if old := outdated(db, team.members):
+        raise question(
+            f"{view.listed(old)} would get nothing new of {team.name} until they update pkn",
+            "ask them to update first",
+        )
