@@ -1,4 +1,4 @@
-"""Named circles as the control API has them: making one, and who is in it."""
+"""The control API's commands for named circles."""
 
 from __future__ import annotations
 
@@ -47,10 +47,9 @@ from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import known_circle, known_circles
 
 _ROSTER_SECONDS = 5.0
-"""The user waits so long for the roster of an owner who has let them come back."""
-_HANDOVER_SECONDS = 15.0
+"""Time that `join` waits for the new member list after an admin has agreed."""
+_HANDOVER_SECONDS = 15
 """Time that a leaving admin waits for members to copy the items that only this machine has."""
-_GATHER_SECONDS = 0.3
 _UNCONFIRMED = CircleRequest()
 
 
@@ -85,7 +84,7 @@ class NamedCircles:
         self._people = people
 
     async def circles(self) -> Circles:
-        """All circles: those that the user is in, by name, then those that they have left or not joined."""
+        """List the user's circles by name, then the circles that the user could join."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Circles:
@@ -112,7 +111,7 @@ class NamedCircles:
         return await self._env.store.read(work)
 
     async def new(self, name: str, request: CircleRequest) -> Circle:
-        """Make a circle of these people and the user."""
+        """Create a circle with the user as its owner."""
         view, name = self._people.view, _checked_name(name)
         if any(
             one.owner == view.me and one.name.casefold() == name.casefold() for one in view.circles.values()
@@ -255,7 +254,7 @@ class NamedCircles:
         return _with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Accept the stored records that former members wrote too late to count."""
+        """Accept the records of former members that arrived after their removal."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
 
@@ -280,7 +279,7 @@ class NamedCircles:
         return _with_warnings(before, "its members get nothing new, and keep what they have")
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
-        """Leave a circle, or decline a continuation that is given by its full name."""
+        """Leave a circle. Given `OWNER/NAME` of a proposed successor circle, decline it instead."""
         store, view = self._env.store, self._people.view
         if "/" in ref and (offer := await store.read(lambda db: offer_called(db, view, ref))):
             await store.write(lambda db: continuations.note_answered(db, offer))
@@ -303,7 +302,7 @@ class NamedCircles:
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
-        """Join a circle that the user left or was added to by an untrusted person, or a continuation."""
+        """Join a circle that the user was added to or has left, or switch to its successor."""
         store, view = self._env.store, self._people.view
         if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
             await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
@@ -336,32 +335,27 @@ class NamedCircles:
         )
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
-        """Check that the user can leave. For an admin, wait until members have copies of their items."""
+        """Check that the user may leave. For an admin, wait until members have copied the admin's items."""
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
         circle = await store.read(lambda db: known_circle(db, circle.id)) or circle
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
         if view.me not in circle.admins:
             return
-        copied = await store.changes.until(
-            lambda: self._is_copied(circle),
-            Topic.COMMITS,
-            Topic.CONNECTIONS,
-            seconds=_HANDOVER_SECONDS,
-            gather=_GATHER_SECONDS,
-        )
-        if not (copied or yes):
+
+        def is_copied(db: sqlite3.Connection) -> bool:
+            work = circle_work(db, self._people.view, circle.id, now=self._env.now())
+            return all(one.author != did_key(view.me) for one in work.single)
+
+        # A member does not announce its copy, so it is asked again each second.
+        for _ in range(_HANDOVER_SECONDS):
+            self._ask_for_copies()
+            if await store.changes.until(lambda: store.read(is_copied), Topic.COMMITS, seconds=1, gather=0.1):
+                return
+        if not yes:
             raise question(
                 f"some of your items in {circle.name} are on this machine only",
                 "wait until the circle lists none",
             )
-
-    async def _is_copied(self, circle: AnyCircle) -> bool:
-        """Tell whether another machine has each of the user's items. If not, ask members for copies."""
-        view = self._people.view
-        work = await self._env.store.read(lambda db: circle_work(db, view, circle.id, now=self._env.now()))
-        if is_missing := any(one.author == did_key(view.me) for one in work.single):
-            self._ask_for_copies()
-        return not is_missing
 
     async def _named(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
         if not request.people:
@@ -377,7 +371,7 @@ class NamedCircles:
     async def _change_members(
         self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
-        """Fetch the other admins' changes, do `work`, and return the members who have received the result."""
+        """Run `work` between two syncs with the members, and return those who received the result."""
         await self._compare(circle.id)
         records = await self._env.store.write(lambda db: work(db, _current(db, circle)))
         return set() if records is None else await self._announce(circle, records)
@@ -427,10 +421,10 @@ def _checked_member_name(typed: str) -> str:
 def _found(
     db: sqlite3.Connection, view: PeopleView, refs: Sequence[str], *, blocked: bool = False
 ) -> list[AuthorId]:
-    """The people whom references name, each once. `blocked` ones count only if that is set.
+    """Resolve typed names or keys to people, without duplicates.
 
     Raises:
-        DomainError: one is unknown, blocked or the user.
+        DomainError: a person is unknown, is the user, or is blocked and `blocked` is not set.
     """
     found = list(dict.fromkeys(find_person(db, view, ref) for ref in refs))
     for person in found:
@@ -450,7 +444,7 @@ def _found(
 
 
 def _any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
-    """A circle that the user is in, or else one that they could join."""
+    """Find a circle by name among those that the user is in, or else those that they could join."""
     try:
         return find_circle(view, ref)
     except DomainError as error:
@@ -462,7 +456,7 @@ def _any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle
 
 
 def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> Circle:
-    """Describe a circle for the control API."""
+    """Build the control API's description of a circle."""
 
     def member(person: AuthorId) -> CircleMember:
         name, claimed = view.name(person)
