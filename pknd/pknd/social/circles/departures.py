@@ -1,4 +1,7 @@
-"""Departures from named circles: an admin writes them, and every member applies them."""
+"""Departure records, in which an admin lists the records of a former member that remain valid.
+
+Members hide ("withhold") all other records that this person wrote in the circle.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def write_sealed(
     *,
     expires: int | None = None,
 ) -> list[Record]:
-    """Sign and store records of a kind without a class, all with one time. Return those that travel."""
+    """Sign, encrypt and store one record for each entry of `fields`. Return the new encrypted records."""
     keys, now, written = env.keys, env.now(), []
     for extra in fields:
         record = sign_record(
@@ -60,7 +63,7 @@ def write_departure(
     *,
     withheld: bool = True,
 ) -> list[Record]:
-    """List all that is held of a person in a circle as valid, with or without the `withheld` records."""
+    """Declare a former member's stored records valid. `withheld` includes those hidden so far."""
     rows = db.execute(
         "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
         " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
@@ -74,7 +77,7 @@ def write_departure(
 def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
-    """Find the people whose departure records the store has not applied; None for those who are back."""
+    """Find the departure records not yet applied, by person and circle. None means the person rejoined."""
     said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
@@ -91,7 +94,7 @@ def departures_due(
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Bring the store in line with the view. Return whether refused records may come again."""
+    """Hide or restore the records of former members. Return whether to fetch refused records again."""
     again = False
     for (person, circle), records in departures_due(db, view).items():
         if records is None:

@@ -1,4 +1,4 @@
-"""The holders of the files in the user's circles."""
+"""Lookup of the members who have a copy of each file in the user's circles."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pknd.storage.store.contents.circle_contents import Content, Copies, files_i
 
 
 class KeptFile(NamedTuple):
-    """A file with the `members` of its circle, and the `copies` on their present devices."""
+    """A file, the members of its circle, and the copies on their current devices."""
 
     content: Content
     members: frozenset[AuthorId]
@@ -34,5 +34,5 @@ def kept_files(
 
 
 def present_copies(copies: Copies, members: Collection[AuthorId], view: PeopleView) -> Copies:
-    """Leave out the copies of former members and of removed devices."""
+    """Filter out the copies on removed devices and on the devices of former members."""
     return {one: time for one, time in copies.items() if one[0] in members and one not in view.removed}

@@ -59,19 +59,19 @@ class Membership(Protocol):
         """Remove all other members, because the user deletes the circle."""
 
     def as_team(self, db: sqlite3.Connection, env: Environment) -> TeamMembership:
-        """Convert the circle to a team for good, unless it is one already."""
+        """Convert a circle with one owner into a team with several admins. A team stays as it is."""
 
     def key(self, db: sqlite3.Connection) -> EpochKey | None:
         """Read the key that encrypts new records; None if a new key is needed."""
 
     def ensure_key(self, db: sqlite3.Connection, env: Environment) -> EpochKey | None:
-        """Read the key like `key`. A team creates a missing one."""
+        """Return the key that encrypts new records. A team creates it if it is missing."""
 
     def last_key(self, db: sqlite3.Connection) -> EpochKey | None:
         """Read the newest stored key, also after the user has left."""
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
-        """List the tags of the keys that a peer gets in `grant` records. `agent` is its program version."""
+        """List the ids of the keys to send to a peer in `grant` records. `agent` is its pkn version."""
 
     def invitations(self, db: sqlite3.Connection, me: AuthorId, now: int) -> list[Link]:
         """List the invitations that still admit guests."""
@@ -79,7 +79,7 @@ class Membership(Protocol):
     def add_invitation(
         self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation
     ) -> bytes | None:
-        """Register a new invitation, and return the `basis` to save with it."""
+        """Register a new invitation. Return a hash for `is_suspended` to compare later, or None."""
 
     def end_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
         """Revoke an invitation for the other admins too."""
@@ -95,7 +95,7 @@ class Membership(Protocol):
     def shared_invitation(
         self, db: sqlite3.Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
-        """Check an invitation that all admins know, by its public key; None if it is not one of these."""
+        """Check whether an invitation in the team's log admits a guest; None if it is not there."""
 
     def admit(self, db: sqlite3.Connection, env: Environment, add: Add) -> Decision:
         """Add a guest who has a valid invitation, if there is room."""
@@ -114,7 +114,7 @@ class Membership(Protocol):
         """Store the user's choice to join or leave."""
 
     def is_request_due(self, db: sqlite3.Connection, me: AuthorId, *, back: bool) -> bool:
-        """Tell whether an admin has yet to hear that the user leaves or, with `back`, returns."""
+        """Tell whether the user's wish to leave (with `back`, to return) must still go to an admin."""
 
     def is_offered(self, db: sqlite3.Connection, me: AuthorId) -> bool:
         """Tell whether to list the circle as one to join. One that the user deleted is not listed."""
@@ -123,7 +123,7 @@ class Membership(Protocol):
         """Return the people who answer requests to leave or return."""
 
     def approver_name(self, view: PeopleView) -> str:
-        """Name the approvers in a message."""
+        """Return the words for those people in a message: the owner's name, or "an admin"."""
 
     def version(self) -> object:
         """Return a value that changes whenever the member list does."""
@@ -141,7 +141,7 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 
 
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
-    """Read the key for a circle's new records; None if the user is no member, or a new key is needed."""
+    """Read the key for a circle's new records; None if the user is not a member or it needs a new key."""
     circle = view.circles.get(audience)
     # The store may have changes that the view does not show yet.
     return None if circle is None else membership(team_of(db, audience) or circle).key(db)

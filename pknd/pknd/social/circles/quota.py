@@ -1,4 +1,4 @@
-"""The authors who share the quota of each named circle."""
+"""Disk quota that the authors in each circle share."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 
 
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
-    """Former acquaintances have a cap instead: by a floor, new records would push out their earlier work."""
+    """Build the circles' quota. People in `view.former` are left out, so that their old items stay."""
     circles = [
         (view.members(one) | view.former_members(one)) - view.former - {view.me} for one in view.circles
     ]

@@ -1,4 +1,4 @@
-"""New keys for the own circles after a device of one of their readers was removed."""
+"""Key rotation for the user's circles after a reader's device was removed."""
 
 from __future__ import annotations
 
@@ -18,16 +18,15 @@ from pknd.storage.store.social.own_settings import undo_void_settings
 from pknd.storage.store.social.teams import roster_circles
 
 MOST_REMOVALS = 5
-"""Removed devices of another person that get new keys at once, within `REMOVALS_MS`."""
+"""Limit on the key rotations that one other person's removed devices cause within `REMOVALS_MS`."""
 REMOVALS_MS = 30 * 24 * 3_600_000
 
 
 def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
-    """The removed devices that may still have current keys.
+    """List the removed devices that may still know a current key.
 
-    An own one waits for all parts of its removal: until then the thief's records say who the readers are.
-    Those of a person who removes many wait too. They may be invented, but that cannot be told: members give
-    keys to devices that are unknown here.
+    The user's own device is listed only once its whole removal has arrived. Until then a thief's records may
+    decide who the readers are. People over `MOST_REMOVALS` wait too, because their devices may be invented.
     """
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
@@ -47,9 +46,9 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
 def renew_circles(
     db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
 ) -> list[Record]:
-    """Begin a new epoch in each own circle that a removed device could read; return the grants.
+    """Replace the key of each own circle that a removed device could read, and return the grants.
 
-    `intruders` leave the named circles under which they are listed.
+    `intruders` maps a circle to people who are removed from it in the same step.
     """
     due = renewals_due(db, env)
     db.executemany(

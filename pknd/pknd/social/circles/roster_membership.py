@@ -31,7 +31,7 @@ from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
 
 MOST_RETURNS = 5
-"""Limit on how often a person rejoins without the owner's help. Each time they leave, all need a new key."""
+"""Limit on how often a person can leave and rejoin unasked, because each exit forces a new key."""
 
 
 @value_class
@@ -205,7 +205,7 @@ class RosterMembership:
         return self.circle.last.id
 
     def _name(self) -> str:
-        """Return the name for a new roster, unless another device has just made the circle a team."""
+        """Return the circle's name. Raise DomainError if another device has just made it a team."""
         if self.circle.has_changes:
             raise DomainError(ErrorCode.CONFLICT, f"{self.circle.name} has just changed", "try again")
         return self.circle.name

@@ -1,6 +1,6 @@
-"""Named circles: the rosters that their owner writes, and the keys that every member gives on.
+"""Reading and writing of rosters, the member lists that a circle's single owner signs.
 
-Until a circle has several admins, all changes of its members go through `write_roster`.
+Until a circle has several admins, every change of its members goes through `write_roster`.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ from pknd.storage.store.social.people import claimed_names, device_block, opinio
 from pknd.storage.store.social.teams import roster_circles
 
 MOST_CIRCLES = 256
-"""Named circles known here, beyond which only trusted people can add the user to more."""
+"""Limit on stored circles. Above it, only trusted people can add the user to another circle."""
 _FIELD_BYTES = 64
-"""For the keys and lengths of the fields `names` and `quit`, and for rounding."""
+"""Space reserved in a roster for encoding the fields `names` and `quit`."""
 
 
 def write_roster(
@@ -55,12 +55,11 @@ def write_roster(
     quits: bool = False,
     barred: Collection[AuthorId] = (),
 ) -> list[Record]:
-    """Say who is in an own circle from now on, each with the first epoch that they may read; return the
-    grants and departures.
+    """Sign a new member list for a circle that the user owns, and return the records to send.
 
-    `begin` an epoch whenever somebody leaves, or joins without the past. No member ever gets the epochs
-    before `start`. People keep their names unless `names` has others; a new one gets the name that they
-    claim. `quits`: the member who goes has asked for it. `barred` are leavers who may no longer come back.
+    `members` maps each person to the number of the first key that they get. No one gets keys before `start`.
+    `begin` starts a new key. Set it when a person leaves, or joins without access to earlier items.
+    `names` renames people. `quits` says that the member asked to leave. `barred` people may not rejoin.
     """
     me = env.keys.author
     circle = named_circle(me, name)
@@ -122,7 +121,7 @@ def farewell_roster(
     membership: Membership,
     changes: Cid | None = None,
 ) -> list[Record]:
-    """End an epoch with a roster for those who leave: they cannot read the next one."""
+    """Tell removed members of their removal, in a roster under the old key. They cannot read the new one."""
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
@@ -145,7 +144,7 @@ def farewell_roster(
 
 
 def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
-    """Give a person the last grants of the epochs with which they left circles."""
+    """Collect the records that tell a person which circles they are no longer in."""
     known = sorted(rosters(db), key=lambda one: one.order)
     circles = named_circles(known)
     last = {one.circle: one for one in known if person in one.members}
@@ -158,9 +157,9 @@ def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Write the last roster of an own circle again, with boxes for new devices. Earlier programs need that.
+    """Sign a circle's last roster again, with the key for members' new devices. Older pkn versions need this.
 
-    Only the device that wrote it does. Another one may have an old roster, and would make it the newest.
+    Only the device that wrote the roster does so. Another device might make an outdated roster the newest.
     """
     circle = roster_circles(db, env.keys.author).get(audience)
     held = None if circle is None else get(db, circle.last.id)
@@ -170,7 +169,7 @@ def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> li
 
 
 def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
-    """Take a person out of all own circles; return the grants."""
+    """Remove a person from all circles that the user alone manages, and return the records to send."""
     grants: list[Record] = []
     for circle in roster_circles(db, env.keys.author).values():
         if person in circle.members.union(circle.leavers):
@@ -181,7 +180,7 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
 
 
 def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Find the own circles that two devices have changed at once: their rightful members, by name."""
+    """Find own circles with conflicting rosters or blocked members. Map each name to its correct members."""
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
@@ -191,7 +190,7 @@ def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[Autho
 
 
 def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
-    """Give each forked circle one roster and a key that no former member has; return the grants."""
+    """Write a corrected roster and a new key for each of the `forked_circles`, and return the records."""
     forked = forked_circles(db, env.keys.author)
     return [
         grant
@@ -201,20 +200,21 @@ def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
 
 
 def without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
-    """Return a roster's members except `people`, in the form that `write_roster` takes."""
+    """Return a circle's members except `people`, each with the number of their first key."""
     return {one: first for one, first in circle.last.members.items() if one not in people}
 
 
 def next_number(circle: NamedCircle | None) -> int:
-    """The number of the epoch that would begin now."""
+    """Return the sequence number for a circle's next key."""
     return 0 if circle is None else max(circle.epochs.values()) + 1
 
 
 def take_rosters(
     db: sqlite3.Connection, env: Environment, given: Sequence[tuple[Record, Sequence[EpochKey]]]
 ) -> bool:
-    """Take in what a peer gave of named circles that the user is in: verified `device` records, grants of the
-    owners, and keys for this device. Return whether anything was new.
+    """Store the rosters and keys that a peer sent, and return whether anything was new.
+
+    `given` pairs each verified record with the keys that this device decrypted from it.
     """
     me, now = env.keys.author, env.now()
     keys = {opened[0].tag: opened[0] for _, opened in given if opened}
@@ -255,10 +255,9 @@ def take_rosters(
 def keys_for(
     db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
 ) -> Iterator[bytes]:
-    """Give a member's device the keys of epochs, whoever owns the circle.
+    """Yield the records that give a member's device the keys with these tags. Any member may send them.
 
-    Each comes in a grant for this device alone, with what is needed to check it: the owner's last grant of
-    the epoch, and the record of the device that signed that.
+    Each key is encrypted for that device. The owner's signed grant comes with it as proof.
     """
     for tag in tags:
         epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))

@@ -1,4 +1,4 @@
-"""Invitations to a circle, and an admin's answers to guests and to members who leave or return."""
+"""An admin's answers to invited guests, and to members who ask to leave or return."""
 
 from __future__ import annotations
 

@@ -54,7 +54,7 @@ class TeamMembership:
     def promote(
         self, db: sqlite3.Connection, env: Environment, view: PeopleView, people: Sequence[AuthorId]
     ) -> list[Record]:
-        """Make members admins. They get the earlier keys, because they must list what leavers wrote."""
+        """Make members admins, which also gives them the keys of all earlier items."""
         team = self.team
         refuse(view, set(people) - team.people, f"not in {team.name}", "add them first")
         refuse(view, team.admins.intersection(people), f"already an admin of {team.name}")
@@ -235,7 +235,7 @@ class TeamMembership:
 
 
 def invitation_act(saved: SavedInvitation) -> Link:
-    """Describe an invitation as the log has it: its public key and expiry time."""
+    """Convert a saved invitation to its entry in the team's log: public key and expiry time."""
     return Link(link_key(saved.content.secret).public, saved.content.expires)
 
 

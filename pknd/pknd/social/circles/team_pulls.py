@@ -1,4 +1,4 @@
-"""Both ends of a pull in the store: what a peer gets of a circle's changes and keys, and what is taken."""
+"""Sync of a team's change log and keys: answering a peer's request, and storing a peer's answer."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ from pknd.storage.store.social.teams import (
 )
 
 _MOST_ROOTS = 16
-"""Continuations of one circle that are kept without being followed."""
+"""Limit on the stored restarts of one circle that the user has not switched to."""
 
 
 @value_class
 class Pulled:
-    """A whole verified answer: changes with their `device` records, and secrets by change."""
+    """A peer's verified answer: changes with their signers' `device` records, and keys by change id."""
 
     circle: str
     changes: Mapping[Change, bytes]
@@ -47,7 +47,7 @@ class Pulled:
 def answer_pull(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pull: m.Pull, *, with_keys: bool
 ) -> m.Changes:
-    """Collect the whole answer. A stranger gets the same as for an unknown circle."""
+    """Collect the changes and keys that a peer may have. A stranger gets an empty answer."""
     team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
     if team is None or _is_lost(db, team.log, peer):
         return m.Changes()
@@ -67,9 +67,9 @@ def answer_pull(
 def take_pulled(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
 ) -> tuple[bool, bool]:
-    """Store an answer. Return whether anything was new, and whether this was a comparison with a member.
+    """Store a peer's answer. Return whether it had anything new, and whether it counts as a full sync.
 
-    A circle that is not `wanted` is kept only while all circles together are small.
+    A circle that is not `wanted` is stored only while the total of stored changes is small.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
@@ -100,7 +100,10 @@ def take_pulled(
 
 
 def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
-    """A guest whom this machine admitted while it was behind knows no more than it does, at first."""
+    """Tell whether a sync with this peer shows that this machine is up to date.
+
+    A guest whom this machine has just admitted does not count, because it knows only what this machine knows.
+    """
     seats = [seat for seat, _ in team.log.seats(peer.author)]
     if is_behind(db, env, team) and peer.author not in team.admins:
         # An own change that came back after a restore has arrived later than it was made.
@@ -118,7 +121,7 @@ def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) ->
 
 
 def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
-    """Bound the changes that the user does not follow. Only the people of a known circle can continue it."""
+    """Tell whether to store a log that the user does not follow. It needs a known founder and free space."""
     known, founder = known_circle(db, log.circle), log.changes[0].author
     changes, roots = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",

@@ -1,4 +1,4 @@
-"""Rosters that repeat a circle's changes for earlier programs (SPEC, Several admins)."""
+"""Rosters (member lists) that mirror a team's change log for pkn 0.1 and 0.2 (SPEC, Several admins)."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ def knows_only_rosters(agent: str | None) -> bool:
 
 
 def outdated(db: sqlite3.Connection, people: Collection[AuthorId]) -> set[AuthorId]:
-    """Find those with a device that knew only rosters when it was last connected."""
+    """Find the people who have a device that last connected with pkn 0.1 or 0.2."""
     old = {(one.author, one.device) for one in peers(db) if knows_only_rosters(one.version)}
     return {author for author, _ in old - removed_devices(db) if author is not None and author in people}
 
 
 def has_rosters(circle: AnyCircle) -> bool:
-    """Tell whether the founder still writes rosters, which pkn 0.1 and 0.2 need."""
+    """Tell whether the circle's founder still writes the member lists that pkn 0.1 and 0.2 need."""
     return not circle.root and circle.owner in circle.people and len(circle.members) <= MOST_MEMBERS
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
-    """List the epochs that rosters have begun, and that no change names."""
+    """List the keys that appear in the circle's rosters but not yet in its change log."""
     circle = _before_changes(db, team)
     if circle is None:
         return []
@@ -47,7 +47,7 @@ def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
 
 
 def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
-    """Say in changes what rosters say that the writer of a first change did not have."""
+    """List the changes needed to copy late roster edits, made on another device, into the team's log."""
     circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
     if circle is None:
         return []
@@ -65,7 +65,7 @@ def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
 
 
 def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
-    """Tell whether the user has to write rosters, and knows all that the last one was made from."""
+    """Tell whether the user must write a new roster to match the team's log, and has the data for it."""
     if team.owner != me or not has_rosters(team) or (circle := _rostered(db, team)) is None:
         return False
     last = circle.last
@@ -84,7 +84,7 @@ def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
 
 
 def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
-    """Write a roster for each key without one, and last for the key to write under. The log has one head."""
+    """Write a roster for each team key that lacks one, ending with the current key. Needs a merged log."""
     before, [head] = _rostered(db, team), team.log.heads
     if before is None or team.writing_tag is None:
         return []
@@ -124,7 +124,7 @@ def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> l
 
 
 def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
-    """Read the rosters that know of no changes, unless they are those of a deleted circle of this name."""
+    """Read the circle as it was before it became a team; None if its rosters are of a deleted circle."""
     circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
         team.id
     )

@@ -1,4 +1,4 @@
-"""Changes that a machine writes by itself, unless it is behind (SPEC, Several admins)."""
+"""Automatic changes to a team's log, which only an up-to-date machine writes (SPEC, Several admins)."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import arrivals_of, team_of
 
 ABSENCE_MS = 7 * 24 * 3_600_000
-"""After so long without a member's word, other admins have likely changed something."""
+"""Time without a sync after which this machine assumes that it has missed changes."""
 
 
 def compared_at(db: sqlite3.Connection, circle: str) -> int:
-    """Read when this machine last had all changes of another member, in ms since 1970."""
+    """Read the time of the last full sync of a team's log with a member, in ms since 1970."""
     return int(get_setting(db, f"compared:{circle}") or 0)
 
 
@@ -32,25 +32,25 @@ def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
-    """Tell whether a time is near, and after the last return to an earlier state. All are in ms."""
+    """Tell whether `time` is within `within` ms of now, and later than the last restore from a backup."""
     rollback = last_rollback(db)
     return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
 
 
 def _is_after(time: int, event: int, now: int) -> bool:
-    """An event far in the future was noted by a wrong clock. Nothing waits until then."""
+    """Tell whether `time` follows `event`. An event far in the future is a clock error, and is ignored."""
     return time >= event or event > now + ABSENCE_MS
 
 
 def is_behind(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
-    """Tell whether this machine may lack changes that the others have long had."""
+    """Tell whether this machine may have missed changes to a team, because its last sync is too old."""
     me = env.keys.author
     is_alone = team.admins == {me} and len(devices_of(db, me)) == 1
     return not is_recent(db, compared_at(db, team.id), env.now(), float("inf") if is_alone else ABSENCE_MS)
 
 
 def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
-    """Tell whether this machine may change a circle without an act of the user."""
+    """Tell whether this machine may change a team automatically, without a command from the user."""
     is_out = (
         env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
     )
@@ -60,14 +60,14 @@ def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
 def note_loss(
     db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> None:
-    """Remember the last date and arrival at which the changes of an own removed device were the user's."""
+    """Store when the user lost a device, so that its later changes to teams can be undone."""
     put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
 
 
 def intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people whom a device brought in after its loss. `now` is the time of its removal."""
+    """Find the people whom a lost device added or promoted after its loss. `now` is its removal time."""
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
@@ -88,7 +88,7 @@ def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
 
 
 def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
-    """Write what is due in a circle, and return the records."""
+    """Write a team's pending automatic changes, and return the records to send."""
     writer = TeamWriter(db, env, circle)
     return (
         writer.finish(*_due(db, env.keys.author, writer.team, env.now()))

@@ -1,4 +1,4 @@
-"""Own changes of a circle with several admins. All of them go through `TeamWriter`."""
+"""Writing of the user's changes to a team's log, and lookup of the team's current key."""
 
 from __future__ import annotations
 
@@ -37,25 +37,25 @@ from pknd.storage.store.social.people import claimed_names, device_block
 from pknd.storage.store.social.teams import add_changes, add_secret, team_of
 
 MOST_LOSSES = 32
-"""Limit on one person's removed devices that force a new key. More are likely an attempt to fill the log."""
+"""Limit on one person's removed devices that force a new key. More are likely meant to flood the log."""
 
 
 class TeamWriter:
-    """Writer within one transaction. Its methods raise DomainError if the user may not make a change."""
+    """Writer of a team's changes in one transaction. It raises DomainError if the user lacks the right."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment, circle: str) -> None:
         self._db = db
         self._env = env
         self._circle = circle
         self._seen: frozenset[AuthorId] = self.team.people
-        """All who were members during this transaction."""
+        """Everyone who was a member at some point in this transaction."""
 
     @property
     def team(self) -> Team:
         return team_of(self._db, self._circle) or Team(ChangeLog(self._circle), {})
 
     def write(self, *acts: Act) -> None:
-        """Sign and store changes, after those for removed devices."""
+        """Sign and store changes. Removed devices that the log does not list yet are recorded first."""
         db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
         log, device = team.log, device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
@@ -78,8 +78,8 @@ class TeamWriter:
             ) from None
         add_changes(db, dict.fromkeys(log.changes[len(team.log.changes) :], device), root=log.root, now=now)
 
-    def take_over(self, circle: NamedCircle, links: Iterable[Link]) -> None:
-        """Say in changes what the rosters of an own circle say."""
+    def take_over(self, circle: NamedCircle, invitations: Iterable[Link]) -> None:
+        """Start the team's log by copying the members, keys and invitations of a circle with one owner."""
         names, start = {**claimed_names(self._db), **circle.names}, circle.last.start
         self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
         self.write(
@@ -92,11 +92,11 @@ class TeamWriter:
                 Add(one, names.get(one, ""), past=first <= start, first=first)
                 for one, first in circle.last.members.items()
             ),
-            *links,
+            *invitations,
         )
 
     def key(self) -> EpochKey:
-        """Return the key to write under, and make it if there is none."""
+        """Return the key that encrypts new records, and create it if there is none."""
         if (known := team_key(self._db, self.team)) is not None:
             return known
         secret = self._env.random_bytes(KEY_BYTES)
@@ -106,7 +106,7 @@ class TeamWriter:
         return epoch_key(secret, log.changes[-1].id)
 
     def finish(self, *acts: Act) -> list[Record]:
-        """Write the last changes, a key if they need one, departures and rosters. Return the records."""
+        """Write the last changes, then any new key and follow-up records. Return the records to send."""
         self.write(*acts)
         db, env, key, records = self._db, self._env, self.key(), []
         if rosters_due(db, env.keys.author, self.team):

@@ -1,4 +1,4 @@
-"""Report on how safe a circle's work is: contents without a copy, cuts of the quota, withheld records."""
+"""Report on a circle's items that are at risk: without a second copy, over the quota, or hidden."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS)
 
 
 def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int) -> CircleWork:
-    """Describe the current versions of a circle that the user is in."""
+    """Report the items of a circle that have one copy or none, are hidden, or are missing here."""
     single: list[Content] = []
     lost: list[Content] = []
     for file in kept_files(db, view, [circle], now=now):
@@ -55,7 +55,7 @@ def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: i
 
 
 def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Collection[str]) -> list[Alert]:
-    """Tell of circles that do not fit, and admins of withheld records. `without_room` lack texts."""
+    """Build the status alerts for circles. `without_room` are those whose texts did not fit on disk."""
     more = Notice(
         "the rest comes when there is room",
         NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
@@ -94,9 +94,8 @@ def _seat_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Ale
         ),
     ):
         if people:
-            yield Alert(
-                code, f"{text}: {', '.join(sorted(view.name(one)[0] for one in people)[:MOST_NAMED])}"
-            )
+            names = sorted(view.name(one)[0] for one in people)[:MOST_NAMED]
+            yield Alert(code, f"{text}: {', '.join(names)}")
 
 
 def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
@@ -104,7 +103,7 @@ def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId
 
 
 def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
-    """List those that delete first, so that no flood hides them from an admin."""
+    """List the hidden records of former members. Deletions come first, so that an admin sees them."""
     records = (held.record for one in sorted(view.former_members(circle)) for held in withheld_of(db, one))
     found = [one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS]
     return sorted(found, key=lambda one: one.kind not in DELETING_KINDS)

@@ -1,4 +1,4 @@
-"""Audiences in the user's words: `trusted`, the name of a circle, or a person."""
+"""Parsing, naming and comparing of audiences: `trusted`, `public`, `private`, a circle or a person."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ _USE = "use trusted, public, private, a circle or a person"
 
 
 def _width(audience: str) -> int:
-    """The place of an audience from narrow to wide: private, a circle or a person, trusted, public."""
+    """Rank an audience from narrow to wide: private, a circle or a person, trusted, public."""
     return _WIDTHS.get(audience, 1)
 
 
 def widens(had: str, now: str, people: PeopleView | None = None) -> bool:
-    """Decide whether the audience `now` gives something more readers than it `had`. Every way out asks here.
+    """Tell whether changing an audience from `had` to `now` can add readers. All such checks use this.
 
-    Without `people` the answer holds whoever is in the circles. With them, a circle of trusted people is
-    within `trusted`, and a person is within each audience that they belong to.
+    Without `people`, the answer ignores who is in a circle. With it, a circle of trusted people is part
+    of `trusted`, and a person is part of each audience that they belong to.
     """
     if now in (had, PRIVATE) or had == PUBLIC:
         return False
@@ -42,7 +42,7 @@ def widens(had: str, now: str, people: PeopleView | None = None) -> bool:
 
 
 def at_most(audience: str, allowed: Collection[str]) -> str:
-    """Keep an audience that is within one of the `allowed` ones; else choose the widest of these."""
+    """Return `audience` if one of the `allowed` audiences contains it, or else the widest allowed one."""
     if all(widens(one, audience) for one in allowed):
         return max(sorted(allowed), key=_width, default=PRIVATE)
     return audience
@@ -51,10 +51,10 @@ def at_most(audience: str, allowed: Collection[str]) -> str:
 def check_widening(
     people: PeopleView, what: str, had: str, now: str, *, confirmed: bool, or_else: str = ""
 ) -> None:
-    """Refuse to give `what` more readers than it had, unless the user has confirmed that.
+    """Refuse an audience change that adds readers, unless the user has confirmed it.
 
     Raises:
-        DomainError: it needs a yes. Its hint begins with `or_else`.
+        DomainError: confirmation is needed. The message names `what`, and its hint begins with `or_else`.
     """
     if not confirmed and widens(had, now, people):
         raise DomainError(
@@ -65,17 +65,16 @@ def check_widening(
 
 
 def readers_in_words(view: PeopleView, audience: str) -> str:
-    """Name an audience within a sentence."""
+    """Describe an audience for use in a message, such as "trusted people" or a circle's name."""
     words = {PRIVATE: "you alone", TRUSTED: "trusted people", PUBLIC: "everybody"}
     return words.get(audience) or audience_label(view, audience)
 
 
 def audience_of(asked: str | None, in_text: str | None, default: str) -> str:
-    """Choose the audience of an item: the requested or default one, unless the text itself names fewer
-    readers. Where text and request name different people, the item is private.
+    """Choose an item's audience from the request, the item's own text, and the default.
 
-    Raises:
-        DomainError: an audience that does not exist.
+    The narrower of request and text wins. If they are different but equally wide, the item is private.
+    Raises DomainError for an unknown audience.
     """
     for name, code in ((asked, ErrorCode.BAD_REQUEST), (in_text, ErrorCode.NOT_CAPTURED)):
         if name is not None and not _is_audience(name):
@@ -91,10 +90,10 @@ def _is_audience(name: str) -> bool:
 
 
 def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
-    """Find the audience that a user named. `members`: the names that people have in circles count too.
+    """Resolve a typed name to an audience. With `members`, people's names in circles match too.
 
     Raises:
-        DomainError: there is no such circle or person, or there are several.
+        DomainError: no circle or person matches, or several do.
     """
     text = " ".join(typed.split())
     if text in AUDIENCES or text in view.circles:
@@ -142,9 +141,9 @@ def find_member(view: PeopleView, typed: str) -> AuthorId | None:
 def circles_called(
     known: Mapping[str, AnyCircle], view: PeopleView, typed: str, *, members: bool = False
 ) -> list[AnyCircle]:
-    """The circles that a name can mean; an own one before those of others.
+    """List the circles that match `NAME` or `OWNER/NAME`. For a bare name, the user's own circle wins.
 
-    `members`: the part before a slash may be a name in a circle.
+    With `members`, `OWNER` may also be a person's name in a circle.
     """
     owner, _, name = typed.rpartition("/")
     found = [circle for circle in known.values() if circle.name.casefold() == name.casefold()]
@@ -161,10 +160,10 @@ def circles_called(
 
 
 def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | None = None) -> AnyCircle:
-    """Find the one circle that a name means, of those that the user is in or of `known` ones.
+    """Find a circle by name among `known`, by default the circles that the user is in.
 
     Raises:
-        DomainError: there is none, or there are several.
+        DomainError: no circle matches, or several do.
     """
     found = circles_called(view.circles if known is None else known, view, " ".join(typed.split()))
     if len(found) == 1:
@@ -176,7 +175,7 @@ def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | N
 
 
 def audience_label(view: PeopleView, audience: str) -> str:
-    """An audience as the user can type it."""
+    """Return the name by which the user can type an audience."""
     if audience in AUDIENCES:
         return audience
     circle = view.circles.get(audience) or view.offered.get(audience)
@@ -197,7 +196,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
 
 
 def circle_label(view: PeopleView, circle: AnyCircle) -> str:
-    """A circle's name, behind its owner's where the name alone means something else."""
+    """Return a circle's name, or `OWNER/NAME` if the name alone is ambiguous."""
     meant = circles_called({**view.circles, circle.id: circle}, view, circle.name)
     if (
         len(meant) == 1
@@ -210,7 +209,7 @@ def circle_label(view: PeopleView, circle: AnyCircle) -> str:
 
 
 def full_circle_name(view: PeopleView, circle: AnyCircle) -> str:
-    """A circle's name behind its owner's."""
+    """Return a circle's name in the form `OWNER/NAME`."""
     return f"{_owner_name(view, circle)}/{circle.name}"
 
 
@@ -222,7 +221,7 @@ def _owner_name(view: PeopleView, circle: AnyCircle) -> str:
 
 
 def _person(view: PeopleView, text: str) -> AuthorId | None:
-    """The person with this petname or key."""
+    """Find a person by the name that the user gave them, or by their key or its prefix."""
     for author, opinion in view.opinions.items():
         if opinion.petname is not None and opinion.petname.casefold() == text.casefold():
             return author

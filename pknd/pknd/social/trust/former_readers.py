@@ -1,4 +1,4 @@
-"""People who could read an item and are no longer in its audience, and retractions that they can open."""
+"""Lookup of the people who could once read an item, and retractions that they can still decrypt."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ from pknd.storage.store.social.teams import known_circle, teams
 def ingest_own(
     db: sqlite3.Connection, env: Environment, record: Record, wire: Record, *, near: Collection[AuthorId]
 ) -> tuple[Outcome, list[Record]]:
-    """Store an own record in its envelope `wire`; return the outcome and the records that travel.
+    """Store one of the user's records, and return the outcome and the records to send.
 
-    A sealed retraction is also sealed under each earlier key of what it deletes.
+    `wire` is the record as sent, usually encrypted. A retraction is also encrypted with older keys.
     """
     inner, now = None if wire is record else record, env.now()
     copies = []
@@ -43,9 +43,9 @@ def ingest_own(
 
 
 def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:
-    """Find all who were ever entitled to each epoch of the named circles, by its tag.
+    """Map the tag of each circle key to everyone who was ever entitled to that key.
 
-    It is quicker if `only` one person matters.
+    Pass `only` if just one person matters, which is faster.
     """
     known = rosters(db)
     circles = named_circles(known)
@@ -68,7 +68,7 @@ def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[by
 def former_readers(
     db: sqlite3.Connection, view: PeopleView, items: Collection[tuple[Cid, str | None]]
 ) -> dict[AuthorId, bool]:
-    """Find the former readers of (item, audience) pairs, and whether a retraction can reach them."""
+    """Find the people who can no longer read these items. Map each to whether a retraction reaches them."""
     sealed: dict[str, dict[bytes, int]] = defaultdict(dict)
     for item, audience in items:
         if audience is not None and audience != PRIVATE:
@@ -94,7 +94,7 @@ def former_readers(
 def _once_trusted(
     db: sqlite3.Connection, me: AuthorId, tags: Collection[bytes], *, since: int
 ) -> set[AuthorId]:
-    """Find those who got one of these keys or a later one, here or from another device."""
+    """Find the people who got one of these keys for `trusted`, or a later one, from any own device."""
     later = db.execute(
         "SELECT tag FROM epoch WHERE author = ? AND circle = ? AND made >= ?", (me, TRUSTED, since)
     )
@@ -104,7 +104,7 @@ def _once_trusted(
 
 
 def _scopes(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:
-    """Find the tags under which an item or remark is sealed, each with the time of its first record."""
+    """Find the tags of the keys that encrypt an item or remark, each with the time of its first use."""
     return dict(
         db.execute(
             "SELECT scope, min(time) FROM record WHERE inner IN"

@@ -1,4 +1,4 @@
-"""Names that people have in circles: `aero/Chiara`, or `Chiara` alone."""
+"""Index of the names that people have in circles, typed as `aero/Chiara` or just `Chiara`."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 ME = ("me", "self", "you")
 RESERVED = frozenset({TRUSTED, PUBLIC, PRIVATE, *ME, "sealed", "everybody"})
-"""Words that never stand for a circle or a person, whatever others call theirs or themselves."""
+"""Reserved words, which are never accepted as the name of a circle or a person."""
 
 
 @value_class
 class MemberNames:
-    """`shown` has the names that mean one person only."""
+    """Lookup between people and their names in circles. `shown` has only the unambiguous names."""
 
     by_name: Mapping[str, set[AuthorId]] = field(default_factory=dict)
     shown: Mapping[AuthorId, str] = field(default_factory=dict)
 
     def called(self, typed: str) -> list[AuthorId]:
-        """List the people whom a name can mean."""
+        """List the people who match a typed name."""
         return sorted(self.by_name.get(_folded(typed), ()))
 
 
 def member_names(circles: Collection[AnyCircle], taken: Collection[str]) -> MemberNames:
-    """Index the names. A `taken` one counts only behind its circle; members go before former members."""
+    """Build the index. A name in `taken` works only as `CIRCLE/NAME`. Members win over former members."""
     present: dict[str, set[AuthorId]] = {}
     former: dict[str, set[AuthorId]] = {}
     unusable = {*RESERVED, *map(_folded, taken), *(_folded(circle.name) for circle in circles)}

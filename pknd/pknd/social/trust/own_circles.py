@@ -1,4 +1,7 @@
-"""One's own circles: the epoch that is published under, and the grants that admit its members."""
+"""Keys for the audiences that the user alone controls, such as `trusted`.
+
+An epoch is the period of one key. A grant is a record that gives the key to the readers' devices.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ PUBLIC = "public"
 
 
 def known_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochKey | None:
-    """The epoch to publish under, where one is begun and its members are still the same."""
+    """Read an audience's current key; None if it has none yet, or a reader was removed since."""
     known = epochs_of(db, author, circle)
     return known[0].key if known and known[0].current else None
 
@@ -31,7 +34,7 @@ def known_epoch(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochK
 def current_epoch(
     db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
 ) -> tuple[EpochKey, list[Record]]:
-    """The epoch to publish under, begun now if the members have changed; and the grants that were written."""
+    """Return an audience's current key, creating it if needed, and any grants written for it."""
     known = known_epoch(db, env.keys.author, circle)
     if known is not None:
         return known, []
@@ -40,7 +43,7 @@ def current_epoch(
 
 
 def begin_epoch(db: sqlite3.Connection, env: Environment, circle: str) -> EpochKey:
-    """Make a new key; what is published from now on is under it."""
+    """Create the key that encrypts an audience's items from now on."""
     epoch = EpochKey(env.random_bytes(KEY_BYTES))
     add_epoch(db, epoch, env.keys.author, circle, now=env.now(), current=True)
     return epoch
@@ -49,10 +52,9 @@ def begin_epoch(db: sqlite3.Connection, env: Environment, circle: str) -> EpochK
 def write_grants(
     db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
 ) -> list[Record]:
-    """Grants of the current epoch for the devices that its members have now; none where there was no epoch.
+    """Give an audience's current key to all devices of its members, and return the grants.
 
-    Written when an epoch begins, when somebody is added, and when a member's device becomes known. If the
-    last epoch has ended, the next one begins: who is added then may read what was published before.
+    An audience that never had a key gets none. An outdated key is replaced first. Earlier keys are included.
     """
     known = epochs_of(db, env.keys.author, circle)
     if not known:
@@ -78,7 +80,7 @@ def sign_grants(
     extra: dict[str, Value],
     not_before: int = 0,
 ) -> list[Record]:
-    """Sign and store grants of an own epoch; `extra` fields say whose they are. `not_before` in ms."""
+    """Sign and store the records that give a key to the members' devices. `not_before` is in ms."""
     devices = member_devices(db, env, members)
     bodies = grant_bodies(
         epoch,
@@ -111,7 +113,7 @@ def sign_grants(
 
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
-    """The devices that an epoch's latest grants were made for."""
+    """Read the devices that the key with this tag was last given to."""
     row = db.execute("SELECT value FROM setting WHERE key = ?", (_granted_key(tag),)).fetchone()
     data = row[0] if row is not None else b""
     return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
@@ -122,10 +124,10 @@ def _granted_key(tag: bytes) -> str:
 
 
 def member_devices(db: sqlite3.Connection, env: Environment, members: Collection[AuthorId]) -> list[DeviceId]:
-    """The devices of the members and of oneself, in a steady order."""
+    """List the devices of the members and of the user, sorted."""
     return sorted({device for author in {*members, env.keys.author} for device in devices_of(db, author)})
 
 
 def members_changed(db: sqlite3.Connection, env: Environment) -> None:
-    """Somebody lost the user's trust: what is published from now on is under a new key."""
+    """Retire the key for `trusted`, because a person lost the user's trust."""
     end_epoch(db, env.keys.author, TRUSTED)

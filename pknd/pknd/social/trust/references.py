@@ -1,4 +1,4 @@
-"""What a user typed for a person: a petname, a name in a circle, a key, or the beginning of one."""
+"""Lookup of a person from what the user typed: a local name, a name in a circle, a key or its prefix."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _ME = ("me", "self")
 # What is typed of a key has 8 characters or more; somebody's name with a number at its end is none.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
 _SHORTEST_KEY = 55
-"""A whole did:key of an Ed25519 key has 56 or 57 characters; a shorter one is a beginning."""
+"""Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
 
 def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorId:
-    """The person that a reference names. A claimed name names nobody: it only brings suggestions.
+    """Resolve a typed name or key to a person. A name that a person only claims gives suggestions, no match.
 
     Raises:
-        DomainError: unknown, ambiguous, too short for a key, or only a claimed name.
+        DomainError: the text is unknown, ambiguous, too short for a key, or only a claimed name.
     """
     text = typed.strip()
     if (holder := holder_of_petname(db, text)) is not None:
@@ -76,7 +76,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
 
 
 def begins_a_key(db: sqlite3.Connection, name: str, me: AuthorId) -> bool:
-    """Whether a name could be typed for the key of somebody who is known here."""
+    """Tell whether a name is also a prefix of a known person's key."""
     return len(name) >= _LEAST_CHARS and any(
         _begins(did_key(author), name) for author in {*known_authors(db), me}
     )
@@ -87,8 +87,7 @@ def _begins(key: str, start: str) -> bool:
 
 
 def looks_like_a_key(name: str) -> bool:
-    """Whether a name might be taken for the beginning of a key: base58, with a digit among letters of both
-    cases that do not follow how words are written."""
+    """Tell whether a name resembles part of a key: base58 with mixed case and a digit before a letter."""
     return (
         _BASE58.fullmatch(name) is not None
         and re.search(r"[a-z]", name) is not None
@@ -98,7 +97,7 @@ def looks_like_a_key(name: str) -> bool:
 
 
 def short_key(author: AuthorId) -> str:
-    """The beginning of a key as tables show it: after `did:key:`, long enough to be typed."""
+    """Return the prefix of a person's key that tables show. It is long enough to type as a reference."""
     return did_key(author).removeprefix("did:key:")[: len(_BEGINNING) + _LEAST_CHARS]
 
 

@@ -1,4 +1,4 @@
-"""The people around the user, as one immutable snapshot: trust, distance, names, quotas."""
+"""Immutable snapshot of the people that the user knows: trust, distance, names, quotas and circles."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pknd.storage.store.social.teams import known_circles, teams
 
 @dataclass(frozen=True)
 class PeopleView:
-    """Made anew whenever trust, a vouch or a profile changes; read by everybody, changed by nobody."""
+    """Snapshot of people and circles. A new one replaces it when trust, names or members change."""
 
     me: AuthorId
     opinions: Mapping[AuthorId, Opinion]
@@ -38,24 +38,24 @@ class PeopleView:
     quotas: Mapping[AuthorId, Quota]
     weights: Mapping[AuthorId, float]
     doubted: frozenset[AuthorId] = frozenset()
-    """Those whose sketches are not believed."""
+    """Authors whose summaries of their texts (sketches) are not trusted in searches."""
     introducers: Mapping[AuthorId, AuthorId] = field(default_factory=dict)
-    """The trusted person through whom each other one is near."""
+    """For each person who is not trusted directly, the trusted person who connects the user to them."""
     circles: Mapping[str, AnyCircle] = field(default_factory=dict)
-    """The named circles that the user is in, by `audience`."""
+    """The named circles that the user is in, by circle id."""
     offered: Mapping[str, AnyCircle] = field(default_factory=dict)
-    """Circles that the user has left, or was added to by somebody whom they do not trust."""
+    """Circles that the user could join: those they left, or were added to by an untrusted person."""
     removed: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
-    """Devices that their authors have removed."""
+    """Devices that their owners have revoked."""
     joined: frozenset[str] = frozenset()
-    """The circles that the user is in by an act of their own."""
+    """Ids of the circles that the user explicitly created or joined."""
     chosen: Mapping[AuthorId, str] = field(default_factory=dict)
-    """The petnames that the user typed."""
+    """The local names (petnames) that the user typed for people, as opposed to automatic ones."""
     member_names: MemberNames = field(default_factory=MemberNames)
     former: frozenset[AuthorId] = frozenset()
-    """Acquaintances who are not trusted, blocked or in a circle with the user. Their work stays."""
+    """People who were once trusted or in a circle with the user, and are not blocked. Their items stay."""
     teams: Mapping[str, Team] = field(default_factory=dict)
-    """The circles that have changes, also those that the user is out of."""
+    """The circles that have a change log and so can have several admins, even if the user has left."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -68,7 +68,7 @@ class PeopleView:
         return None if opinion is None else opinion.petname
 
     def name(self, author: AuthorId) -> tuple[str, bool]:
-        """What to call somebody, and whether that is only claimed; the key's beginning where nothing is."""
+        """Return a person's display name, and whether it is only their own unverified claim."""
         petname = self.petname(author)
         if petname is not None:
             return petname, False
@@ -92,7 +92,7 @@ class PeopleView:
         return frozenset(a for a, opinion in self.opinions.items() if opinion.trust == Trust.BLOCKED)
 
     def readers(self, audience: str) -> frozenset[AuthorId]:
-        """The people beside the user who can read what is published for an audience that is not public."""
+        """Return the other people who can read items for an audience. Not for `public`."""
         if audience == TRUSTED:
             return self.trusted
         if (circle := self.circles.get(audience)) is not None:
@@ -101,26 +101,26 @@ class PeopleView:
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
     def members(self, circle: str) -> frozenset[AuthorId]:
-        """Return all people of a circle that the user is in, the user too."""
+        """Return a circle's members including the user; empty if the user is not in it."""
         return self.circles[circle].people if circle in self.circles else frozenset()
 
     def former_members(self, circle: str) -> frozenset[AuthorId]:
         return self.circles[circle].former if circle in self.circles else frozenset()
 
     def removers(self, circle: str) -> frozenset[AuthorId]:
-        """Return the people whose `departure` records count: all who are or were admins."""
+        """Return a circle's current and former admins."""
         return self.circles[circle].removers if circle in self.circles else frozenset()
 
     @cached_property
     def writers(self) -> frozenset[AuthorId]:
-        """The present and former members of the user's circles, without the user and blocked people."""
+        """The current and former members of the user's circles, except the user and blocked people."""
         people = frozenset[AuthorId]().union(
             *map(self.members, self.circles), *map(self.former_members, self.circles)
         )
         return people - self.blocked - {self.me}
 
     def distance(self, author: AuthorId, audience: str | None) -> int | None:
-        """Return the distance of a record by an author for an audience."""
+        """Return an author's distance from the user in the trust graph. A shared circle can shorten it."""
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
 
     @cached_property
@@ -129,41 +129,41 @@ class PeopleView:
         return {audience: circle.people - left_out for audience, circle in self.circles.items()}
 
     def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
-        """Name the circles that the user shares with another person."""
+        """List the names of the circles that the user shares with another person."""
         if author is None or self.trust(author) in (Trust.SELF, Trust.BLOCKED):
             return ()
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.people))
 
     def circles_left_by(self, author: AuthorId | None) -> tuple[str, ...]:
-        """Name the user's circles that another person is no longer in."""
+        """List the names of the user's circles that another person is no longer in."""
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.former))
 
     @cached_property
     def companions(self) -> frozenset[AuthorId]:
-        """The people who are in a circle with the user, and not within the horizon."""
+        """The people who share a circle with the user but are outside the user's trust network."""
         people = {person for circle in self.circles.values() for person in circle.people}
         return frozenset(people - self.distances.keys() - self.blocked)
 
     @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
-        """Everybody whose machines this one seeks out, and whose records it keeps."""
+        """Everyone whose machines this daemon connects to, and whose records it stores."""
         return self.near | self.companions
 
     @cached_property
     def near(self) -> frozenset[AuthorId]:
-        """Everybody within the horizon, oneself included."""
+        """The user's trust network: the user, trusted people, and the people whom those vouch for."""
         return frozenset(self.distances)
 
 
 class CurrentView(Protocol):
-    """Holder of the view as it is now. The people service is one."""
+    """Any object that has the latest `PeopleView`, such as the people service."""
 
     @property
     def view(self) -> PeopleView: ...
 
 
 def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) -> PeopleView:
-    """The snapshot as the store has it now."""
+    """Build a `PeopleView` from the store."""
     held = opinions(db)
     trusted = {author for author, opinion in held.items() if opinion.trust == Trust.TRUSTED}
     blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
@@ -194,7 +194,7 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
 
 
 def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
-    """Tell whether the user takes part in a circle that lists them: by choice, or by trust in its admin."""
+    """Tell whether the user takes part in a circle: they joined it, or trust the admin who added them."""
     if (choice := choices_of_circles(db).get(circle.id)) is not None:
         return choice
     sponsors = circle.added_by(me)
@@ -206,7 +206,7 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
 
 
 def _circles(db: sqlite3.Connection, me: AuthorId) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
-    """The named circles that the user is in, and the others that they could be in."""
+    """Read the circles that the user is in, and those that the user could join."""
     mine: dict[str, AnyCircle] = {}
     offered: dict[str, AnyCircle] = {}
     choices = choices_of_circles(db)
