@@ -1,6 +1,6 @@
 """The tour in docs/tour.md: real commands on real daemons, and their output.
 
-`python tools/docs/tour.py` runs it, and writes the page and its part of the README. A test runs it too and
+`python tools/docs/tour.py` runs it, and writes the page. A test runs it too and
 compares what stays the same from run to run. Both daemons listen on 127.0.0.1.
 """
 
@@ -21,7 +21,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "tour.md"
-README = ROOT / "README.md"
 PKN = Path(sys.executable).with_name("pkn")
 BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
@@ -106,8 +105,6 @@ STEPS = (
 )
 QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question"}
 """Words that find the items which steps name in braces."""
-IN_README = {"anna$ pkn up": 3, "anna$ pkn import": 2, "bruno$ pkn peers": 3, "bruno$ pkn query": 6}
-"""Commands that the README shows too, and the lines it takes of each."""
 
 
 class TourFailed(AssertionError):
@@ -215,23 +212,12 @@ def page_part() -> str:
     return "\n".join([*lines, "```", ""])
 
 
-def excerpt(tour: str) -> str:
-    """Return the lines of the README: some commands of the tour with their output."""
-    lines = tour.splitlines()
-    starts = [next(at for at, line in enumerate(lines) if line.startswith(one)) for one in IN_README]
-    shown = [lines[at : at + count] for at, count in zip(starts, IN_README.values(), strict=True)]
-    return "".join(f"{line}\n" for part in shown for line in part)
-
-
 def main() -> int:
     text = PAGE.read_text(encoding="utf-8")
     before, rest = text.split(BEGIN)
     _, after = rest.split(END)
     tour = page_part()
     PAGE.write_text(f"{before}{BEGIN}\n{tour}\n{END}{after}", encoding="utf-8")
-    before, rest = README.read_text(encoding="utf-8").split("```console\n")
-    _, after = rest.split("```\n", 1)
-    README.write_text(f"{before}```console\n{excerpt(tour)}```\n{after}", encoding="utf-8")
     return 0
 
 
