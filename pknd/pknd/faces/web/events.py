@@ -1,4 +1,4 @@
-"""Server-sent events, which tell an open page that it is out of date."""
+"""Server-sent events, which tell an open view that it is out of date."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _PAUSE_SECONDS = 1.0
 
 
 async def send_changes(request: web.Request, current: Callable[[], Awaitable[str]]) -> web.StreamResponse:
-    """Send the digest of what a page shows: at once, and then whenever it changes."""
+    """Send the digest of what a view shows: at once, and then whenever it changes."""
     changed = request.app[FACE].changes.wakeup(Topic.COMMITS)
     # An item that is gone gets an error status here, and the browser stops asking.
     digest, sent = await current(), None

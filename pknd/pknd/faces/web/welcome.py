@@ -1,4 +1,4 @@
-"""The first visit, which asks for a name and a team's link."""
+"""The first visit, which asks for a name and a team's invitation link."""
 
 from __future__ import annotations
 

@@ -320,8 +320,8 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "web = true",
-        "Serve the page in the browser whenever the daemon runs. Left at its default, pkn does so once "
-        "the page has been opened.",
+        "Serve the web interface whenever the daemon runs. Left at its default, pkn does so once "
+        "you have opened it.",
         needs_restart=True,
     ),
     "outer_address": SettingRule(
@@ -329,7 +329,7 @@ SETTINGS: dict[str, SettingRule] = {
         "the address in the local network",
         "https://HOST or https://HOST:PORT, without a path",
         'outer_address = "https://pkn.example.org"',
-        "Address at which phones reach the page through your own reverse proxy or VPN. "
+        "Address at which phones reach the web interface through your own reverse proxy or VPN. "
         "They are paired and limited as in the local network.",
         open_ended=True,
     ),

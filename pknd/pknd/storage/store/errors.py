@@ -78,7 +78,7 @@ class StoreTooNew(DomainError):
         super().__init__(
             "store-too-new",
             f"the database {path} was written by a newer version of pkn",
-            "install the newer pkn again, or use another PKN_HOME",
+            "update pkn, or use another PKN_HOME",
         )
 
 
