@@ -27,14 +27,16 @@ def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> None:
         for one in survey.files.values()
         if one.source is None
         and not one.is_retracted
-        and PRIVATE not in (survey.asked or survey.default, one.readers.stated)
+        and PRIVATE not in (survey.asked or one.readers.stated or survey.default, one.readers.stated)
     ]
     if not new or ((rollback := last_rollback(db)) is None and not shares_state(db)):
         return
     loss = rollback if rollback is not None and _lost_decisions(db, rollback, me) else None
-    all_are_old = _was_imported_before(db, survey, loss, me)
+    old_roots = _imported_before(db, survey, loss, me)
     for one in new:
-        is_old = all_are_old or (loss is not None and _is_older(survey.path(one.number), loss.time))
+        path = survey.path(one.number)
+        is_below = any(place.is_relative_to(root) for root in old_roots for place in (path, one.file.path))
+        is_old = is_below or (loss is not None and _is_older(path, loss.time))
         one.is_doubted = is_old or was_doubted(db, one.file)
 
 
@@ -43,17 +45,24 @@ def _lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) ->
     return rollback.cause == RECOVERY or _has_retracted(db, me, rollback.as_of, rollback.time)
 
 
-def _was_imported_before(db: sqlite3.Connection, survey: Survey, loss: Rollback | None, me: AuthorId) -> bool:
-    """Tell whether a lost state or another machine may know these files. The time of a copy says nothing."""
+def _imported_before(
+    db: sqlite3.Connection, survey: Survey, loss: Rollback | None, me: AuthorId
+) -> list[Path]:
+    """List the folders that a lost state or another machine may know. The time of a copy says nothing."""
     returned = [] if survey.returned is None else survey.returned.found
     if loss is not None:
         versions = (get(db, source.record) for source in returned)
         if any(held is not None and held.record.time <= loss.time for held in versions):
-            return True
+            return list(survey.roots)
     are_on_their_way = loss is not None and loss.cause == RECOVERY and not loss.reviewed
-    are_shared = bool(returned) and shares_state(db) and _has_retracted(db, me, 0, _NEVER)
-    # After a first import, a file without an item is one that this machine is the first to see.
-    return (are_on_their_way or are_shared) and not any(places_below(db, root) for root in survey.roots)
+    are_shared = shares_state(db) and _has_retracted(db, me, 0, _NEVER)
+
+    def is_first_import(root: Path) -> bool:
+        # After a first import, a file without an item is one that this machine is the first to see.
+        known, met = len(places_below(db, root)), sum(one.path.is_relative_to(root) for one in returned)
+        return (are_on_their_way and not known) or (are_shared and met > 0 and met >= known)
+
+    return list(filter(is_first_import, survey.roots))
 
 
 def _has_retracted(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.readers import ReadersRequest
 from tests.support.folders import imported, items, write
 from tests.support.homes import back_up, go_back
@@ -116,6 +117,13 @@ async def test_an_old_file_is_left_out_also_by_itself(anna, bruno, garden):
     assert skipped(await imported(anna, garden / "Diary.md", audience="public")) == ["Diary.md"]
 
 
+async def test_a_text_that_names_its_readers_is_left_out_under_a_private_default(anna, bruno, garden):
+    await come_back(anna, bruno)
+    await anna.config.set("default_audience", "private")
+    write(garden, {"Diary.md": "---\naudience: public\n---\n# Diary\n"})
+    assert skipped(await imported(anna, garden)) == ["Diary.md"]
+
+
 async def test_a_followed_folder_leaves_them_out_and_says_so(anna, bruno, garden):
     await come_back(anna, bruno)
     async with browser_of(anna.daemon) as browser:
@@ -157,6 +165,21 @@ async def test_a_second_machine_leaves_out_what_the_first_has_retracted(tmp_path
             summary = await imported(laptop, note(garden, "Peas"))
             assert (summary["imported"], skipped(summary)) == (1, ["Diary.md"])
             assert (await imported(laptop, note(tmp_path / "other", "Oak")))["imported"] == 1
+
+
+async def test_one_known_file_does_not_end_the_doubt_on_a_second_machine(tmp_path, garden):
+    anna = Inside("Anna", tmp_path)
+    laptop = another_machine(anna)
+    async with anna.running():
+        await take_back(anna, garden)
+        await join(laptop, anna)
+        async with laptop.running():
+            await meet(laptop, anna)
+            await settle()
+            await laptop.daemon.library.items.publish(
+                PublishRequest(path=str(note(garden, "Leek") / "Leek.md"))
+            )
+            assert skipped(await imported(laptop, garden)) == ["Diary.md"]
 
 
 async def test_a_note_that_is_left_out_changes_the_readers_of_no_attachment(anna, bruno, garden):
