@@ -60,13 +60,14 @@ class Daemon:
         self.transfer = transfer = TransferWing(storage, social, network, library, faces.browser.site)
         services: Services = self._services()
         loops = network.loops | library.loops | storage.loops | transfer.loops
+        # Before the loops, so that those that wait for peers see the first dials.
+        await network.directory.recall(network.candidates)
         await network.channel.start(storage.config.config.listen, library.peer_handlers)
         log.event("daemon.listening", address=" ".join(network.directory.listening()))
         try:
             async with asyncio.TaskGroup() as tasks, serving(storage.home, services):
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
                 await faces.start()
-                await network.directory.recall(network.candidates)
                 env.store.look_through()
                 log.event("daemon.ready", version=version("pknd"), home=env.home, pid=os.getpid())
                 await self._stop.wait()

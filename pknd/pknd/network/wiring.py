@@ -55,6 +55,7 @@ from pknd.storage.store.social.people import device_record, devices_of
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
+_REDIAL_SECONDS = 5.0
 
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
@@ -195,19 +196,25 @@ class NetworkWing:
     async def caught_up_with_devices(self, seconds: float) -> None:
         """Wait for the records of all connected peers, and of the own devices that are being dialled."""
         store, me, links = self._env.store, self._env.keys.author, self.channel.links
+
+        def have_own_state() -> bool:
+            return all(self.exchange.has_state_of(one) for one in links.values() if one.peer.author == me)
+
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self.dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
-                own = [device for device, link in links.items() if link.peer.author == me]
-
-                def have_keys() -> bool:
-                    # A device that connects again, as after a new key, is awaited.
-                    return all(one in links and self.exchange.has_state_of(links[one]) for one in own)
-
+                own = {device for device, link in links.items() if link.peer.author == me}
                 while True:
-                    await store.changes.until(have_keys, Topic.SYNC, seconds=seconds)
+                    # The own state has the keys of private items.
+                    await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
                     await self.sync.people_changed()
-                    if await self.sync.caught_up(seconds, compared=True) and have_keys():
+                    await self.sync.caught_up(seconds, compared=True)
+                    if own <= links.keys() and have_own_state():
+                        return
+                    # New keys can end a connection, which is then dialled again.
+                    if not await store.changes.until(
+                        lambda: own <= links.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
+                    ):
                         return
 
     async def maintain(self) -> None:

@@ -62,7 +62,7 @@ _AT_ONCE = 4
 _KEPT_FREE = 2 * 1024**3
 """Bytes: the films of the user's large machine must not fill the small one."""
 _MOST_PASSED = 50_000
-_TOPICS = (Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_TOPICS = (Topic.MISSING_CONTENTS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class Room(Protocol):

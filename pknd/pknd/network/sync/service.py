@@ -62,6 +62,8 @@ _LONGEST_SLEEP_S = 60.0
 """The clock may be set meanwhile, and the time that the machine named has then come earlier."""
 _MOST_KEEPING = 64
 """Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
+_MOST_OPENING = 4
+"""The same for grants. Any stranger can send them, so they take no room from batches."""
 
 
 class Sync:
@@ -89,6 +91,7 @@ class Sync:
         self._refreshing = asyncio.Lock()
         self._keeping = Tasks()
         self._room_to_keep = asyncio.Semaphore(_MOST_KEEPING)
+        self._room_to_open = asyncio.Semaphore(_MOST_OPENING)
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
@@ -357,7 +360,7 @@ class Sync:
             case e.ReadGrants():
                 return e.GrantsRead(await self._grants_for(peer))
             case e.OpenGrants(blocks=blocks):
-                await self._to_the_end(partial(self._open_grants, blocks, peer.link))
+                await self._to_the_end(partial(self._open_grants, blocks, peer.link), self._room_to_open)
                 return e.GrantsOpened()
 
     async def _open_grants(self, blocks: Sequence[bytes], link: PeerLink) -> None:
@@ -403,13 +406,13 @@ class Sync:
         except Exception as error:
             self._not_stored(effect, error)
             return
-        await self._to_the_end(partial(self._keep, checked, effect, peer))
+        await self._to_the_end(partial(self._keep, checked, effect, peer), self._room_to_keep)
 
-    async def _to_the_end(self, keep: Callable[[], Awaitable[None]]) -> None:
+    async def _to_the_end(self, keep: Callable[[], Awaitable[None]], room: asyncio.Semaphore) -> None:
         """Let a write outlive its connection: the daemon must hear of all that it stores."""
-        await self._room_to_keep.acquire()
+        await room.acquire()
         keeping = self._keeping.begin(keep())
-        keeping.add_done_callback(lambda _: self._room_to_keep.release())
+        keeping.add_done_callback(lambda _: room.release())
         await asyncio.shield(keeping)
 
     async def _keep(self, checked: Checked, effect: e.StoreBatch, peer: PeerConnection) -> None:

@@ -23,6 +23,7 @@ class Topic(IntEnum):
     """A new version that the user wrote, on any device."""
     REMARKS = auto()
     """A new record that is no item, such as a comment or a retraction."""
+    MISSING_CONTENTS = auto()
     FLOORS = auto()
     ARRIVALS = auto()
     """An item or comment that may be news."""
@@ -46,13 +47,20 @@ class Topic(IntEnum):
     """Sync has taken a step, and may have caught up."""
 
 
+_TAKES_EFFECT = ("INSERT ON record", "UPDATE OF understood ON record")
+"""A withheld record takes effect later than it is stored."""
 _IS_ITEM = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
 _IS_NEAR = "new.author IN (SELECT author FROM near)"
 _OWNER = f"(SELECT value FROM setting WHERE key = '{OWNER}')"  # noqa: S608
 _TRIGGERS: dict[Topic, tuple[str, ...]] = {
-    Topic.ITEMS: (f"INSERT ON record WHEN {_IS_ITEM}",),
-    Topic.OWN_ITEMS: (f"INSERT ON record WHEN {_IS_ITEM} AND new.author = {_OWNER}",),
-    Topic.REMARKS: (f"INSERT ON record WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})",),
+    Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
+    Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {_OWNER}" for act in _TAKES_EFFECT),
+    Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
+    Topic.MISSING_CONTENTS: (
+        "INSERT ON payload WHEN NOT new.complete",
+        "UPDATE OF complete ON payload WHEN NOT new.complete",
+        "UPDATE OF understood ON record",
+    ),
     Topic.FLOORS: ("INSERT ON floor", "DELETE ON floor"),
     Topic.ARRIVALS: ("INSERT ON arrival",),
     Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
