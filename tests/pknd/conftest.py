@@ -14,7 +14,7 @@ import pytest
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.store import Store
-from tests.support.empty_store import new_database
+from tests.support.empty_store import new_database, new_store
 from tests.support.people import NOW, Person
 
 
@@ -42,7 +42,7 @@ def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
 
 @pytest.fixture
 async def store(tmp_path: Path) -> AsyncIterator[Store]:
-    opened = Store.open(tmp_path)
+    opened = new_store(tmp_path)
     try:
         yield opened
     finally:
@@ -53,6 +53,12 @@ async def store(tmp_path: Path) -> AsyncIterator[Store]:
 async def env(tmp_path: Path) -> AsyncIterator[Environment]:
     (tmp_path / "keys").mkdir()
     keys, _ = open_keys(tmp_path / "keys", random_bytes=os.urandom)
-    store = Store.open(tmp_path)
+    store = new_store(tmp_path)
     yield Environment(tmp_path, store, keys, lambda: NOW, time.monotonic, os.urandom)
     await store.close()
+
+
+@pytest.fixture
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the news wait for the gatherer on a busy machine too."""
+    monkeypatch.setattr("pknd.library.news.service._PATIENCE_SECONDS", 40.0)

@@ -11,8 +11,11 @@ from pathlib import Path
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
+from pknd.storage.store.records.ingest import ingest
+from tests.support.empty_store import new_store
 from tests.support.harness import Node
 from tests.support.inside import Inside
+from tests.support.people import NOW, Person
 
 HOMES = Path(__file__).parents[1] / "e2e" / "homes"
 
@@ -40,6 +43,20 @@ def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
     for name in ("anna", "bruno"):
         (tmp_path / name).chmod(0o700)
     return Node("Anna", tmp_path), Node("Bruno", tmp_path)
+
+
+async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:
+    """Leave a closed store with notes and a backup of them."""
+    store = new_store(home)
+
+    def fill(db: sqlite3.Connection) -> None:
+        person.join(db)
+        for number in range(notes):
+            ingest(db, person.note(f"Note {number}", excerpt="x" * 500, time=NOW + number), now=NOW)
+
+    await store.write(fill)
+    await store.back_up()
+    await store.close()
 
 
 def occupy(volume: Path) -> Path:

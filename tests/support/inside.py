@@ -16,8 +16,9 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES
+from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME
 from pknd.storage.store.store import Store
+from tests.support.empty_store import copy_database
 
 DEADLINE_SECONDS = 40.0
 
@@ -48,6 +49,8 @@ class Inside:
         settings = {**self.settings, "listen": self.listen, "mdns": "false"}
         self.config = config = ConfigFile(home.config, settings)
         keys, _ = open_keys(home.keys, random_bytes=os.urandom)
+        if not (database := home.folder / DATABASE_NAME).exists():
+            copy_database(database)
         store = Store.open(home.folder, checked_bytes=self.checked_bytes)
         self.env = Environment(home.folder, store, keys, self.now, loop.time, os.urandom)
         stop = asyncio.Event()

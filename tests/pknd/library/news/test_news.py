@@ -26,17 +26,12 @@ from tests.support.people import NOW, Person
 
 HOUR = 3_600_000
 SECONDS = 20.0
+pytestmark = pytest.mark.usefixtures("patient")
 
 
 @pytest.fixture(autouse=True)
 async def known(reader: Reader, anna: Person, bruno: Person, chiara: Person) -> None:
     await reader.knows(anna, bruno, chiara)
-
-
-@pytest.fixture(autouse=True)
-def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let the news wait for the gatherer on a busy machine too."""
-    monkeypatch.setattr("pknd.library.news.service._PATIENCE_SECONDS", SECONDS)
 
 
 async def test_another_s_version_of_my_page_is_news_and_my_own_is_not(reader: Reader, anna: Person) -> None:

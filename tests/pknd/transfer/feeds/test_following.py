@@ -27,23 +27,18 @@ from pknd.storage.store.changes import Topic
 from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
-from tests.support.inside import DEADLINE_SECONDS, Inside, until_so
+from tests.support.inside import Inside, until_so
 from tests.support.sharing import keep_up
 from tests.support.site import Site, redirect, serving, told
 
 DAY_MS = 24 * 3600 * 1000
+pytestmark = pytest.mark.usefixtures("patient")
 
 
 @pytest.fixture
 async def site() -> AsyncIterator[Site]:
     async with serving() as found:
         yield found
-
-
-@pytest.fixture(autouse=True)
-def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let the news wait for the gatherer on a busy machine too."""
-    monkeypatch.setattr("pknd.library.news.service._PATIENCE_SECONDS", DEADLINE_SECONDS)
 
 
 def served(*entries: str, title: str = "Wind", mark: str = "1") -> bytes:
