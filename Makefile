@@ -7,8 +7,18 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 # Tests spend part of their time waiting for daemons, so three keep two cores busy.
 WORKERS ?= 3
+PYTEST := $(BIN)/python -m pytest
+IN_PARALLEL := -n $(WORKERS) --dist worksteal
+# Otherwise each worker of each run rewrites the asserts of all tests, which doubles the time to collect them.
+unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: bytecode demo test test-long test-windows mutants check bench lock docs clean
+LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
+# These hold a promised time, or race a transfer.
+ALONE := $(addprefix tests/e2e/,test_people.py test_twenty_hosts.py test_film.py)
+# These are about how a daemon starts, which a fork cuts short.
+STARTS := $(addprefix tests/e2e/test_,$(addsuffix .py,denied joining_devices kills older_homes recovery refusals repair))
+
+.PHONY: bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
 
 $(STAMP): requirements/dev.txt pyproject.toml
 	$(PYTHON) -m venv $(VENV)
@@ -16,7 +26,7 @@ $(STAMP): requirements/dev.txt pyproject.toml
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
 	touch $@
 
-# Tests start thousands of processes. Where Python may not write bytecode, each would compile the source again.
+# Once, before many processes each compile the source.
 bytecode: $(STAMP)
 	$(BIN)/python -m compileall -q protocol pknd cli
 
@@ -24,12 +34,26 @@ demo: bytecode
 	$(BIN)/python demo/run.py $(if $(DIR),"$(DIR)")
 
 test: bytecode
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not long"
+	$(PYTEST) $(IN_PARALLEL) -m "not long"
 
-test-long: bytecode
-	$(BIN)/python -m pytest -m "hypothesis and not long" --hypothesis-profile=explore --timeout=1800
-	PKN_NO_FORKS=1 $(BIN)/python -m pytest -m long --timeout=1800
-	PKN_NO_FORKS=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not long" tests/e2e
+# One stage at a time. A stage that fails does not stop the next.
+test-long:
+	$(MAKE) --keep-going --jobs=1 $(LONG_STAGES)
+
+test-long-sizes: bytecode
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis" $(addprefix --ignore=,$(ALONE) tests/packaging)
+
+test-long-alone: bytecode
+	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m long $(ALONE)
+
+test-long-properties: bytecode
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m hypothesis --hypothesis-profile=explore
+
+test-long-starts: bytecode
+	PKN_NO_FORKS=1 $(PYTEST) $(IN_PARALLEL) -m "not long" $(STARTS)
+
+test-long-installs: bytecode
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m long tests/packaging
 
 test-windows: bytecode
 	$(BIN)/python -m tests.windows $(ARGS)

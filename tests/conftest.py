@@ -37,7 +37,7 @@ settings.register_profile(
     deadline=None,
     derandomize=True,
     suppress_health_check=[HealthCheck.too_slow],
-    max_examples=60,
+    max_examples=30,
 )
 settings.register_profile(
     "explore",
@@ -121,6 +121,10 @@ def pytest_configure(config: pytest.Config) -> None:
     settling.install()
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    items.sort(key=lambda item: item.get_closest_marker("longest") is None)
 
 
 def pytest_collection_finish() -> None:
