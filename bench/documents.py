@@ -9,6 +9,7 @@ import random
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import accumulate
 from pathlib import Path
 
 FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().parents[1] / "collections")
@@ -61,10 +62,10 @@ def texts() -> tuple[str, dict[str, str]]:
     words = [
         "".join(chance.choice(letters) + chance.choice("aeiou") for _ in range(3)) for _ in range(_VOCABULARY)
     ]
-    weights = [1 / (rank + 3) for rank in range(_VOCABULARY)]
+    weights = list(accumulate(1 / (rank + 3) for rank in range(_VOCABULARY)))
     made = {}
     for number in range(_MADE):
-        text = chance.choices(words, weights, k=_WORDS_A_TEXT)
+        text = chance.choices(words, cum_weights=weights, k=_WORDS_A_TEXT)
         made[str(number)] = " ".join(text[:8]) + "\n" + " ".join(text[8:])
     return "made", made
 

@@ -25,13 +25,13 @@ from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MOST_STEMS, Sketch, encode_sketch, make_sketch
 from pknd.library.search.local import local_query, statistics_of
 from pknd.library.search.strangers import Strangers
-from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
+from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
+from tests.support.sizes import sizes
 
-SPAM = 2000
 GARDENS = Path(__file__).resolve().parents[2] / "demo" / "gardens"
 ME, FRIEND, STRANGER = Person("me"), Person("friend"), Person("stranger")
 NEAR: Mapping[AuthorId, int] = {ME.author: 0, FRIEND.author: 1}
@@ -55,10 +55,10 @@ def texts() -> Collection:
     return Collection("gardens", documents, names, {name: {name: 1} for name in documents})
 
 
-@pytest.fixture(scope="module")
-def held(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Held]:
+@pytest.fixture
+def held(tmp_path: Path) -> Iterator[Held]:
     found = texts()
-    with closing(open_database(tmp_path_factory.mktemp("spam") / "pkn.db")) as db:
+    with closing(new_database(tmp_path / "pkn.db")) as db:
         FRIEND.join(db)
         STRANGER.join(db)
         names = {}
@@ -80,7 +80,7 @@ def _take(db: sqlite3.Connection, records: Sequence[Record]) -> None:
     db.execute("COMMIT")
 
 
-def spam(found: Collection) -> list[Record]:
+def spam(found: Collection, count: int) -> list[Record]:
     """Records that each claim 1,024 of the most frequent stems, in differing numbers."""
     stems = Counter(stem for text in found.documents.values() for stem in analyse(text, "en"))
     popular = [stem for stem, _ in stems.most_common(MOST_STEMS)]
@@ -90,7 +90,7 @@ def spam(found: Collection) -> list[Record]:
         rare += 1
         popular.append(rare)
     records = []
-    for number in range(SPAM):
+    for number in range(count):
         kinds = [number % 2 * 3] * MOST_STEMS if number % 4 < 2 else [chance.randrange(4) for _ in popular]
         classes = dict(sorted(zip(popular, kinds, strict=True)))
         sketch = encode_sketch(Sketch(ANALYSER, 8 * MOST_STEMS, classes))
@@ -118,15 +118,16 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     return [held.names.get(hit.held.record.id) for hit in hits]
 
 
+@sizes("count", 100, 2000)
 def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
-    held: Held, monkeypatch: pytest.MonkeyPatch
+    held: Held, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Each question reads all spam, which is more than the store keeps decoded.
     monkeypatch.setattr("pknd.storage.store.records.lookup.decoded", cache(decode_record))
     questions = dict(list(held.collection.queries.items())[:: 1 if len(held.collection.queries) < 90 else 4])
     before = {number: ranked(held, text, 10) for number, text in questions.items()}
     matches = {number: len(ranked(held, text, 10_000)) for number, text in questions.items()}
-    _take(held.db, spam(held.collection))
+    _take(held.db, spam(held.collection, count))
     after = {
         number: [name for name in ranked(held, text, 10) if name is not None]
         for number, text in questions.items()
@@ -140,7 +141,7 @@ def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
         assert honest == list(range(len(honest)))
         seen += len(everything) - len(honest)
     # It is not that the spam was never a match.
-    assert seen >= SPAM * len(questions) // 4
+    assert seen >= count * len(questions) // 4
     quality = [ndcg(after[number], held.collection.grades[number]) for number in questions]
     assert mean(quality) == mean(
         ndcg([name for name in before[number] if name is not None], held.collection.grades[number])

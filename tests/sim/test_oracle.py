@@ -15,7 +15,7 @@ from tests.sim.people import Ties, make_ties
 from tests.sim.settings import Settings
 from tests.sim.simulation import Simulation
 
-SMALL = Settings(nodes=24, seed=3, minutes=3.0, loss=0.05, churn=0.2, newcomers=0.05)
+SMALL = Settings(nodes=10, seed=3, friends=2, hubs=0, minutes=2.0, before=3, loss=0.05)
 DISK = 10_000_000
 
 

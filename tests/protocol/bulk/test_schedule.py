@@ -282,7 +282,7 @@ def test_a_source_that_gives_one_block_at_a_time_stays_however_often_it_refuses_
     schedule.join("a", assumed=True)
     now, refusals, came = 0.0, 0, 0
     while came < 1200:
-        schedule.want([(cid, BLOCK_BYTES) for cid in blocks[:WINDOW]])
+        schedule.want([(cid, BLOCK_BYTES) for cid in blocks[: 2 * Rules().per_source]])
         fetches = [effect for effect in schedule.next(now) if isinstance(effect, FetchFrom)]
         for refused in fetches[1:]:
             refusals += 1

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.control import errors, items, people, query, status, stream, summaries, work
 from pkn_protocol.control.codec import BadShape, from_json, to_json
+from tests.support.sizes import examples
 
 MODULES = (errors, items, people, query, status, summaries, work)
 SHAPES = sorted(
@@ -92,13 +93,11 @@ def test_readers_of_replies_skip_keys_that_they_do_not_know() -> None:
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_every_shape_survives_json(shape: type) -> None:
-    @given(st.builds(shape))
-    def survives(value: object) -> None:
-        text = json.dumps(to_json(value))
-        assert to_json(from_json(shape, json.loads(text), strict=True)) == json.loads(text)
-
-    survives()
+@examples(10, 60)
+@given(data=st.data())
+def test_every_shape_survives_json(shape: type, data: st.DataObject) -> None:
+    text = json.dumps(to_json(data.draw(st.builds(shape))))
+    assert to_json(from_json(shape, json.loads(text), strict=True)) == json.loads(text)
 
 
 json_values = st.recursive(

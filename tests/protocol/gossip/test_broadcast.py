@@ -6,7 +6,7 @@ from math import log2
 from statistics import mean, median
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.channel.messages import MOST_ANNOUNCED, MOST_FETCHED, MOST_RECORD_BYTES, Tree
@@ -26,6 +26,7 @@ from pkn_protocol.gossip.plumtree import Broadcast
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId, short_id
 from pkn_protocol.sync.spreading import How
 from tests.protocol.gossip.network import COMPARE_EVERY_MS, Network, author, device, fresh
+from tests.support.sizes import examples, sizes
 
 ANN, BEN, CEM = author(1), author(2), author(3)
 X, Y, Z = device(1), device(2), device(3)
@@ -68,50 +69,54 @@ def publish_in_turn(net: Network, count: int, *, authors: int, apart: int = 6000
 
 
 @pytest.mark.parametrize("authors", [1, 200])
-def test_each_of_200_gets_a_record_once_within_the_rounds(authors: int) -> None:
-    net = Network(200, seed=1)
+@sizes("nodes", 50, 200)
+def test_each_node_gets_a_record_once_within_the_rounds(nodes: int, authors: int) -> None:
+    net = Network(nodes, seed=1)
     net.join_at_random(8)
     net.run(for_ms=1000)
     published = publish_in_turn(net, 12, authors=authors, apart=3000)
     for record, since in published:
-        assert len(net.holders(record.id)) == 200
-        assert net.rounds_to(0.99, record, since) <= log2(200) + 3, record.id.hex()
+        assert len(net.holders(record.id)) == nodes
+        assert net.rounds_to(0.99, record, since) <= log2(nodes) + 3, record.id.hex()
     # From the first record on: the tree is not made by a flood.
     assert net.mean_receptions([record for record, _ in published]) <= 1.05
 
 
-def test_with_one_packet_in_ten_lost_all_get_it_and_seldom_twice() -> None:
-    net = Network(200, seed=2, loss=0.1, breaks=0.0001)
+@sizes("nodes", 50, 200)
+def test_with_one_packet_in_ten_lost_all_get_it_and_seldom_twice(nodes: int) -> None:
+    net = Network(nodes, seed=2, loss=0.1, breaks=0.0001)
     net.join_at_random(16)
     net.run(for_ms=1000)
-    published = publish_in_turn(net, 20, authors=200, apart=4000)
+    published = publish_in_turn(net, 20, authors=nodes, apart=4000)
     net.run(for_ms=2 * COMPARE_EVERY_MS)
     records = [record for record, _ in published]
-    assert all(len(net.holders(record.id)) == 200 for record in records), "seed 2"
+    assert all(len(net.holders(record.id)) == nodes for record in records), "seed 2"
     assert net.mean_receptions(records) <= 1.2
-    assert median(net.rounds_to(0.99, record, since) for record, since in published) <= log2(200) + 3
+    assert median(net.rounds_to(0.99, record, since) for record, since in published) <= log2(nodes) + 3
 
 
-def test_one_author_s_many_records_go_in_few_messages_and_once() -> None:
-    net = Network(20, seed=3)
-    net.join_at_random(19)
+@sizes("nodes", 8, 20)
+def test_one_author_s_many_records_go_in_few_messages_and_once(nodes: int) -> None:
+    net = Network(nodes, seed=3)
+    net.join_at_random(nodes - 1)
     net.run(for_ms=1000)
     records = [fresh(number, ANN, size=700) for number in range(1000)]
     for at in range(0, 1000, 100):
         net.nodes[1].publish(*records[at : at + 100])
         net.run(for_ms=20)
     net.run(for_ms=5000)
-    assert all(len(net.holders(record.id)) == 20 for record in records)
+    assert all(len(net.holders(record.id)) == nodes for record in records)
     assert net.mean_receptions(records) <= 1.2
 
 
-def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else() -> None:
+@sizes("nodes", 36, 90)
+def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else(nodes: int) -> None:
     # Of 30 authors each node wants a third; the first author everybody.
     def wants(node: int, by: AuthorId) -> bool:
         number = int.from_bytes(by[6:], "big")
         return number == 0 or (node * 7 + number * 11) % 3 == 0 or node == number
 
-    net = Network(90, seed=4, wants=wants)
+    net = Network(nodes, seed=4, wants=wants)
     net.join_at_random(12)
     net.run(for_ms=1000)
     published = publish_in_turn(net, 90, authors=30, apart=2000)
@@ -124,8 +129,9 @@ def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else() -> Non
 
 
 @pytest.mark.parametrize("seed", [5, 6])
-def test_while_nodes_come_and_go_those_who_stay_get_everything(seed: int) -> None:
-    net = Network(150, seed=seed, loss=0.1)
+@sizes("staying", 30, 100)
+def test_while_nodes_come_and_go_those_who_stay_get_everything(staying: int, seed: int) -> None:
+    net = Network(staying * 3 // 2, seed=seed, loss=0.1)
     net.join_at_random(8)
     net.run(for_ms=1000)
     records = []
@@ -133,19 +139,19 @@ def test_while_nodes_come_and_go_those_who_stay_get_everything(seed: int) -> Non
         record = fresh(number, author(number % 10))
         records.append(record)
         net.nodes[number % 10].publish(record)
-        gone = 100 + net.random.randrange(50)
+        gone = staying + net.random.randrange(staying // 2)
         net.kill(gone)
-        back = net.nodes[100 + net.random.randrange(50)]
+        back = net.nodes[staying + net.random.randrange(staying // 2)]
         if not back.alive:
             back.machine = Broadcast(back, chance=net.chance)
             back.alive = True
-            for other in net.random.sample(range(100), 4):
+            for other in net.random.sample(range(staying), 4):
                 net.join(back.number, other)
         net.run(for_ms=1500)
     net.run(for_ms=2 * COMPARE_EVERY_MS)
     for record in records:
         holders = {node.number for node in net.holders(record.id)}
-        assert holders >= set(range(100)), f"seed {seed}"
+        assert holders >= set(range(staying)), f"seed {seed}"
     assert net.mean_receptions(records) <= 1.3
 
 
@@ -172,19 +178,21 @@ def test_a_network_that_was_divided_has_everything_on_both_sides_afterwards() ->
     assert len(net.holders(after.id)) == 100
 
 
-def test_after_a_third_has_died_the_tree_closes_again() -> None:
-    net = Network(200, seed=8)
+@sizes("nodes", 100, 200)
+def test_after_a_third_has_died_the_tree_closes_again(nodes: int) -> None:
+    left = nodes * 7 // 10
+    net = Network(nodes, seed=8)
     net.join_at_random(10)
     net.run(for_ms=1000)
     publish_in_turn(net, 3, authors=20, apart=2000)
-    for number in net.random.sample(range(20, 200), 60):
+    for number in net.random.sample(range(20, nodes), nodes - left):
         net.kill(number)
     published = publish_in_turn(net, 30, authors=20, apart=3000)
     for record, _ in published:
-        assert len(net.holders(record.id)) == 140
+        assert len(net.holders(record.id)) == left
     assert net.mean_receptions([record for record, _ in published]) <= 1.2
     late = [net.rounds_to(0.99, record, since) for record, since in published[-10:]]
-    assert median(late) <= log2(140) + 3
+    assert median(late) <= log2(left) + 3
 
 
 def test_the_first_hop_waits_for_nothing() -> None:
@@ -415,8 +423,8 @@ acts = st.lists(
 )
 
 
+@examples(50, 150)
 @given(acts)
-@settings(max_examples=150, deadline=None)
 def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
     steps: list[tuple[str, DeviceId, AuthorId, list[int], Tree, int]],
 ) -> None:
@@ -466,9 +474,10 @@ def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
         assert node.next_wake is None or node.next_wake > now
 
 
-def test_the_mean_of_many_seeds_stays_near_one() -> None:
+@sizes("seeds", 2, 4)
+def test_the_mean_of_many_seeds_stays_near_one(seeds: int) -> None:
     means = []
-    for seed in range(10, 14):
+    for seed in range(10, 10 + seeds):
         net = Network(40, seed=seed, loss=0.05)
         net.join_at_random(8)
         net.run(for_ms=1000)

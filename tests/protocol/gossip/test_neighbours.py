@@ -15,6 +15,7 @@ from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood,
 from pkn_protocol.records.ids import AuthorId
 from tests.protocol.gossip.network import author
 from tests.sim.active_view import ActiveView, Dial, Disconnect, ViewEffects, ViewWake
+from tests.support.sizes import sizes
 
 SMALL = ViewLimits(full=8, target=6, most=10, exchange_every=60.0)
 
@@ -103,12 +104,13 @@ class Overlay:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_views_are_bounded_and_the_network_is_one_even_when_a_third_dies(seed: int) -> None:
-    net = Overlay(120, seed=seed)
+@sizes("nodes", 60, 120)
+def test_views_are_bounded_and_the_network_is_one_even_when_a_third_dies(nodes: int, seed: int) -> None:
+    net = Overlay(nodes, seed=seed)
     net.run(30)
     assert net.reached_from(0) == net.alive
     assert all(SMALL.target <= net.degree(node) <= SMALL.most for node in net.alive), f"seed {seed}"
-    for node in net.random.sample(range(1, 120), 40):
+    for node in net.random.sample(range(1, nodes), nodes // 3):
         net.kill(node)
     # What is left is one network at once, and all have their places filled again soon.
     assert net.reached_from(0) == net.alive, f"seed {seed}"

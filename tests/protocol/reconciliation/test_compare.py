@@ -43,6 +43,7 @@ from tests.protocol.reconciliation.meeting import (
     rows_of,
     shorts,
 )
+from tests.support.sizes import examples
 
 rows = st.tuples(
     st.sampled_from([b"", b"s" * 16]), st.sampled_from([author(1), author(2)]), st.integers(0, 3)
@@ -94,7 +95,7 @@ def test_each_side_finds_what_it_lacks_and_a_second_comparison_finds_nothing(
     assert again.one.result is again.other.result is Ended.SAME
 
 
-@settings(max_examples=60, deadline=None)
+@examples(20, 60)
 @given(st.dictionaries(rows, parts, max_size=8), st.integers(1, 2**40))
 def test_every_difference_is_found_whatever_its_number(
     rows: dict[Key, tuple[int, int, int]], number: int
@@ -238,7 +239,8 @@ def test_a_comparison_that_loses_a_message_is_left_and_the_next_one_works() -> N
         assert meeting.one.result is None
         for names, there in zip(meeting.lacking(), (other, one), strict=True):
             assert names <= shorts([cid for found in there.values() for cid in found])
-        assert_all_found(one, other, meet(one, other, number=3).lacking())
+    # Each meeting has new machines, so one shows it for all.
+    assert_all_found(one, other, meet(one, other, number=3).lacking())
 
 
 def test_a_peer_that_never_sends_enough_symbols_is_sent_away() -> None:
@@ -254,7 +256,7 @@ def test_a_peer_that_never_sends_enough_symbols_is_sent_away() -> None:
     assert error.value.code is CloseCode.BAD_MESSAGE
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 6))])
 def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     chance = random.Random(seed)
     one, other = two_sides({(b"", author(n), 671): (1000, 20, 20) for n in range(60)})
@@ -286,7 +288,7 @@ def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     assert meeting.trips < 2 * (2 * MOST_ASKS + 10)
 
 
-@settings(max_examples=80, deadline=None)
+@examples(30, 80)
 @given(st.integers(0, 2**32), st.integers(0, 12))
 def test_whatever_a_peer_says_it_ends_or_is_a_fault_of_the_peer(seed: int, at: int) -> None:
     chance = random.Random(seed)

@@ -15,6 +15,7 @@ from pkn_protocol.reconciliation.pace import next_symbols
 from pkn_protocol.reconciliation.rateless import MOST_PEELINGS, Decoder, Encoder
 from pkn_protocol.reconciliation.siphash import Words, siphash
 from pkn_protocol.reconciliation.symbols import MOST_SYMBOLS, SYMBOL_BYTES, Symbols, advance
+from tests.support.sizes import examples
 
 KEY = bytes(range(16))
 MASK = 2**64 - 1
@@ -108,7 +109,7 @@ def stream(here: list[Words], there: list[Words], key: bytes, step: int = 1) -> 
         yield decoder
 
 
-@settings(max_examples=60, deadline=None)
+@examples(25, 60)
 @given(st.lists(st.tuples(sets, sets), min_size=1, max_size=5), st.integers(1, 30))
 def test_every_difference_of_every_set_is_found(
     pairs: list[tuple[frozenset[int], frozenset[int]]], step: int

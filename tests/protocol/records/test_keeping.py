@@ -12,6 +12,7 @@ from pkn_protocol.records.copies import HOLDERS, turns_to_wait
 from pkn_protocol.records.departures import departure_fields, departure_part, listed_from
 from pkn_protocol.records.ids import AuthorId, dag_cbor_cid, raw_cid
 from pkn_protocol.trust.quotas import circle_cuts
+from tests.support.sizes import sizes
 from tests.vectors.keeping import PERSON, signed
 from tests.vectors.relayed import WRITERS_DEVICE
 
@@ -27,9 +28,10 @@ def test_a_long_departure_can_be_sealed_and_counts_only_when_whole() -> None:
     assert (listed_from(parts), listed_from(parts[1:]), listed_from([])) == (8, None, None)
 
 
-def test_among_500_members_a_file_gets_few_more_holders_than_it_needs() -> None:
+@sizes("files", 2, 10)
+def test_among_500_members_a_file_gets_few_more_holders_than_it_needs(files: int) -> None:
     chance, counts = random.Random(1), []
-    for number in range(10):
+    for number in range(files):
         payload, neighbours = raw_cid(bytes([number])), chance.sample(MEMBERS, 32)
         holders: set[AuthorId] = set()
         for turn in range(10):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
@@ -10,6 +10,7 @@ from pkn_protocol.text.analysis import WORD_CHARS
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import PieceKind, read_pieces
 from pkn_protocol.text.normal import normal_form
+from tests.support.sizes import examples
 
 PARTS = [
     " ",
@@ -46,7 +47,7 @@ PARTS = [
 TEXTS = st.lists(st.sampled_from(PARTS) | st.characters(), max_size=14).map("".join)
 
 
-@settings(max_examples=400)
+@examples(100, 400)
 @given(TEXTS)
 def test_a_text_has_the_words_of_its_tokens_and_each_pair_of_them(text: str) -> None:
     words = [

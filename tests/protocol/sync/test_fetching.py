@@ -6,7 +6,7 @@ import random
 from hashlib import sha256
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.channel.messages import MOST_FETCHED, Fetch
@@ -14,6 +14,7 @@ from pkn_protocol.reconciliation.compare import LackingRow
 from pkn_protocol.records.ids import AuthorId, ShortId, dag_cbor_cid, short_id
 from pkn_protocol.sync.facts import Horizon, Progress
 from pkn_protocol.sync.fetch_queue import ASKED_MS, CLAIM_MS, MOST_REQUESTS, PATIENCE_MS, Claims, FetchQueue
+from tests.support.sizes import examples
 
 NOW = 1_000_000
 
@@ -129,7 +130,7 @@ def test_rows_of_authors_that_are_not_wanted_are_passed_over() -> None:
     assert fetching.idle
 
 
-@settings(max_examples=80, deadline=None)
+@examples(30, 80)
 @given(
     seed=st.integers(0, 2**32),
     rows=st.lists(

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.rows import ConnectionRoot, root_of
@@ -18,6 +18,7 @@ from pkn_protocol.sync.facts import RowChange, RowName, RowsQuery, RowsRead
 from pkn_protocol.sync.kept_root import MOST_LATE_CHANGES, KeptRoot, roots_read
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import NOW, MemoryStore, author_id, entry_of, make_block, row_of
+from tests.support.sizes import examples
 
 PAIR = PairKey(b"p" * 32)
 AUTHORS = tuple(author_id(name) for name in "abcd")
@@ -119,7 +120,7 @@ class Owner:
         return True
 
 
-@settings(max_examples=150, deadline=None)
+@examples(60, 150)
 @given(seed=st.integers(0, 2**32), floors=st.booleans())
 def test_a_kept_root_is_that_of_what_would_be_read(seed: int, floors: bool) -> None:
     chance = random.Random(seed)

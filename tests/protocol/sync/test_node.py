@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.channel import messages as m
@@ -27,6 +27,7 @@ from tests.protocol.sync.world import (
     pair_of,
     same,
 )
+from tests.support.sizes import examples
 
 DAY = 86_400_000
 MINUTE = 60_000
@@ -360,7 +361,7 @@ def test_a_peer_that_refuses_without_end_is_sent_away() -> None:
     assert ours.code is CloseCode.OVER_BUDGET
 
 
-@settings(max_examples=40, deadline=None)
+@examples(15, 40)
 @given(seed=st.integers(0, 2**32), data=st.data())
 def test_whatever_happens_meanwhile_both_end_with_the_same(seed: int, data: st.DataObject) -> None:
     """Publishing, losing messages, expiry, clocks apart, reconnecting: then quiet, then in step."""
