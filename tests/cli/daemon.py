@@ -85,7 +85,7 @@ class FakeDaemon:
         self._last: tuple[str, str] | None = None
         self._over = threading.Event()
         self.closing = threading.Event()
-        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True)
+        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.005,), daemon=True)
         self._thread.start()
 
     def until(self, method: str, path: str) -> None:

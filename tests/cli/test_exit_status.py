@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import inspect
 import json
 import shlex
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ from pkn_cli.catalogue import COMMANDS
 from pkn_protocol.control.errors import ErrorCode, http_status
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
+from tests.support.sizes import sizes
 
 LINES = {
     "down": "down",
@@ -116,6 +119,7 @@ def _refusing(daemon: FakeDaemon, code: str) -> None:
 
 def test_the_table_is_of_all_commands() -> None:
     assert {*LINES, *WITHOUT_A_DAEMON} == set(COMMANDS)
+    assert {code for name in LINES for code in _some(FAILED, name)} == set(FAILED)
 
 
 @pytest.mark.parametrize("line", [line for name, line in LINES.items() if name not in ("down", "config")])
@@ -125,12 +129,21 @@ def test_without_a_daemon_it_is_3(line: str, run: Run) -> None:
     assert "pkn up" in result.stderr
 
 
-@pytest.mark.parametrize("line", LINES.values())
+def _some(codes: tuple[ErrorCode, ...], name: str) -> list[ErrorCode]:
+    """Pick the codes that a command's own module names, and a share of the others in turn."""
+    source = inspect.getsource(import_module(f"pkn_cli.commands.{COMMANDS[name].module}"))
+    turn = list(LINES).index(name) % len(codes)
+    return [code for code in codes if code is codes[turn] or code.name in source]
+
+
+@sizes("every_code", False, True)
+@pytest.mark.parametrize("name", LINES)
 def test_what_means_nothing_is_2_and_what_could_not_be_done_is_1(
-    line: str, run: Run, daemon: FakeDaemon
+    name: str, every_code: bool, run: Run, daemon: FakeDaemon
 ) -> None:
+    line = LINES[name]
     for codes, status in ((WRONG, 2), (FAILED, 1)):
-        for code in codes:
+        for code in codes if every_code else _some(codes, name):
             _refusing(daemon, code)
             result = run(*line.split())
             assert (result.exit_code, result.stdout) == (status, ""), (line, code)

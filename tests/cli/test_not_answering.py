@@ -14,6 +14,9 @@ import pytest
 from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
+from tests.support.sizes import sizes
+
+WORDS = [("status",), ("up",), ("import", "--yes", "."), ("get", "x"), ("down",)]
 
 
 @pytest.fixture
@@ -26,20 +29,39 @@ def silent(home: Path) -> Iterator[Path]:
         yield home
 
 
-@pytest.mark.parametrize("words", [("status",), ("up",), ("import", "--yes", "."), ("get", "x"), ("down",)])
-def test_each_command_says_so_after_five_seconds(silent: Path, run: Run, words: tuple[str, ...]) -> None:
-    began = time.monotonic()
+@pytest.fixture
+def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Probe the daemon early."""
+    monkeypatch.setattr("pkn_client.guard._QUIET_SECONDS", 0.05)
+
+
+@pytest.mark.usefixtures("hurried")
+@pytest.mark.parametrize("words", WORDS)
+def test_each_command_says_so(
+    silent: Path, run: Run, words: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pkn_client.transport.PROBE_SECONDS", 0.05)
     result = run(*words)
     assert result.exit_code == 1
     assert "pknd has not answered for 5 s" in result.stderr and "pkn up" in result.stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("words", WORDS)
+def test_each_command_says_so_after_five_seconds(silent: Path, run: Run, words: tuple[str, ...]) -> None:
+    began = time.monotonic()
+    assert "pknd has not answered for 5 s" in run(*words).stderr
     assert 4 < time.monotonic() - began < 20
 
 
-def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run: Run) -> None:
+@pytest.mark.usefixtures("hurried")
+@sizes("seconds", 0.5, 6)
+def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run: Run, seconds: float) -> None:
     summary = {"records": 1, "payloads": 1, "bad": [], "gone": 0}
     daemon.stream("POST", "/v1/verify", {"event": "summary", "summary": summary})
-    daemon.delays["POST", "/v1/verify"] = 6
+    daemon.delays["POST", "/v1/verify"] = seconds
     assert run("verify").exit_code == 0
+    assert len(daemon.asked) > 1, "the daemon was probed meanwhile"
 
 
 def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run) -> None:

@@ -20,7 +20,7 @@ from tests.cli.conftest import Terminal
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import BEA_PERSON, DETAIL, HIT, PEER, SUMMARY
 
-_WIDTHS = (60, 80, 200)
+_WIDTHS = (60, pytest.param(80, marks=pytest.mark.long), 200)
 _LONG = "A long title about the boundary layers of a golf ball, dimples included, and 北京的高楼大厦很多 too"
 _PROSE = "The layer turns turbulent where the dimples trip it and the drag falls by half or more. " * 4
 _STYLE = re.compile(r"\x1b\[[0-9;]*m")
@@ -57,8 +57,8 @@ def test_every_table_and_text_fits(
             status, shown = on_terminal(*words, COLUMNS=str(width), NO_COLOR=colour, PAGER="cat")
             assert status == 0, shown
             _fits(shown, width)
-    text = " ".join(_lines(on_terminal("show", "x", COLUMNS=str(width), PAGER="cat")[1]))
-    assert " ".join(_PROSE.split()) in " ".join(text.split())
+            if words[0] == "show":
+                assert " ".join(_PROSE.split()) in " ".join(" ".join(_lines(shown)).split())
 
 
 @pytest.mark.parametrize("width", _WIDTHS)
@@ -101,6 +101,10 @@ def test_wrapping_breaks_no_word_and_loses_none() -> None:
         assert any("https://example.org/" + "x" * 50 in line for line in lines)
 
 
-def test_the_person_is_shown_with_words_and_not_with_a_key(daemon: FakeDaemon, on_terminal: Terminal) -> None:
+def test_a_person_is_shown_with_their_words_and_whole_id(daemon: FakeDaemon, on_terminal: Terminal) -> None:
     daemon.on("GET", "/v1/people/bea", BEA_PERSON)
-    _fits(on_terminal("people", "bea", COLUMNS="80")[1], 80)
+    status, shown = on_terminal("people", "bea", COLUMNS="80")
+    assert status == 0, shown
+    _fits(shown, 80)
+    assert BEA_PERSON.fingerprint in shown
+    assert BEA_PERSON.id in shown

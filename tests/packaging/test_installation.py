@@ -88,8 +88,19 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("python", _pythons())
-def test_an_installation_needs_no_compiler(python: str, wheel: Path, tmp_path: Path) -> None:
+def test_an_installation_needs_no_compiler(wheel: Path, tmp_path: Path) -> None:
+    _install_and_use(sys.executable, wheel, tmp_path)
+
+
+@pytest.mark.long
+def test_the_same_with_each_other_python_of_this_machine(wheel: Path, tmp_path: Path) -> None:
+    for number, python in enumerate(one for one in _pythons() if one != sys.executable):
+        print(python)
+        (folder := tmp_path / str(number)).mkdir()
+        _install_and_use(python, wheel, folder)
+
+
+def _install_and_use(python: str, wheel: Path, tmp_path: Path) -> None:
     place = tmp_path / "environment"
     subprocess.run([UV, "venv", "--quiet", "--python", python, str(place)], check=True, timeout=60)
     programs = place / "bin"

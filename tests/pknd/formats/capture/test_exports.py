@@ -274,9 +274,9 @@ class TestHostile:
         path = tmp_path / "a.zip"
         with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
             archive.writestr("a.md", "a")
-            with archive.open("b.md", "w") as file:
-                for _ in range(300):
-                    file.write(bytes(1024 * 1024))
+            archive.writestr("b.md", bytes(1024 * 1024))
+            # The directory at the end is all that is read before the refusal.
+            archive.getinfo("b.md").file_size *= 300
         assert "times its size" in self.refused(path)
 
     def test_entities(self, tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.sources.publish import capture_given
+from tests.support.sizes import sizes
 
 BODY = "# Diary\n\nOnly for me.\n"
 READ = {
@@ -283,11 +284,12 @@ def test_aliases_are_other_names_and_no_addresses() -> None:
 @pytest.mark.parametrize(
     "part", ["- a\n", "a: &x [*x]\n", "#a ", "[[a", "a:: b\n", "`", "%%", "<!--", "\n ", "= "]
 )
-def test_no_text_takes_quadratic_time(part: str) -> None:
+@sizes("times", 50_000, 200_000)
+def test_no_text_takes_quadratic_time(times: int, part: str) -> None:
     began = time.process_time()
-    capture_markdown("---\n" + part * 200_000, fallback_title="x")
-    capture_markdown("#x\n" + part * 200_000, fallback_title="x")
-    assert time.process_time() - began < 10
+    capture_markdown("---\n" + part * times, fallback_title="x")
+    capture_markdown("#x\n" + part * times, fallback_title="x")
+    assert time.process_time() - began < times / 20_000
 
 
 def test_norwegian_is_a_language() -> None:

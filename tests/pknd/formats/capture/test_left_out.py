@@ -110,6 +110,8 @@ def test_a_note_about_secrets_is_none(name: str, tmp_path: Path) -> None:
     assert _taken(tmp_path) == [name]
 
 
+# A pattern that backtracks would take hours.
+@pytest.mark.timeout(30)
 @pytest.mark.parametrize(
     "piece", ["a:", " ", "- ", '"auths":', '"password":"x",', "-----BEGIN A ", "//a:_", "machine ", "[", "x_"]
 )
@@ -117,7 +119,7 @@ def test_a_note_about_secrets_is_none(name: str, tmp_path: Path) -> None:
 def test_no_content_takes_long_to_judge(begin: str, piece: str) -> None:
     data = (begin + piece * (WHOLE_BYTES // len(piece)) + "!").encode()
     for name in ("a.md", "a.conf", "a.json"):
-        secret_content(name, data[:HEAD_BYTES], lambda: data)
+        assert secret_content(name, data[:HEAD_BYTES], lambda: data) is None
 
 
 def test_a_word_for_each_secret_folder(tmp_path: Path) -> None:
@@ -249,7 +251,10 @@ def test_patterns_mean_what_they_mean_to_git(tmp_path: Path) -> None:
                     ): ""
                 },
             )
-        for folder in (top, *(one for one in top.rglob("*") if one.is_dir() and chance.random() < 0.3)):
+        for folder in (
+            top,
+            *(one for one in sorted(top.rglob("*")) if one.is_dir() and chance.random() < 0.3),
+        ):
             lines = [
                 chance.choice(["", "", "!"])
                 + chance.choice(["", "/"])

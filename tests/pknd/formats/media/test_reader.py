@@ -83,7 +83,11 @@ def test_damaged_files_cost_nothing_else(reader: MediaReader) -> None:
 
 
 def test_a_file_that_wants_more_memory_than_there_is_cannot_be_read(reader: MediaReader) -> None:
-    many = zlib.compress(bytes(700 * 1024 * 1024), 1)
+    # After a full flush, each further mebibyte packs into the same bytes.
+    packer, zeros = zlib.compressobj(1), bytes(1024 * 1024)
+    first, further = (packer.compress(zeros) + packer.flush(zlib.Z_FULL_FLUSH) for _ in range(2))
+    # The Adler-32 of n zeros is 1 in its low half, and n modulo 65521 in its high half.
+    many = first + further * 699 + packer.flush()[:-4] + (700 * len(zeros) % 65521 << 16 | 1).to_bytes(4)
     head = pdf("x").replace(b"<< /Length", b"<< /Filter /FlateDecode /Length")
     begin, end = head.index(b"stream\n") + 7, head.index(b"\nendstream")
     found = facts(reader, "application/pdf", head[:begin] + many + head[end:])

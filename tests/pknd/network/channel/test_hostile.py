@@ -21,6 +21,7 @@ from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party
+from tests.support.settling import settle
 
 Events = Callable[[str], list[dict[str, Any]]]
 
@@ -119,14 +120,13 @@ async def test_old_tls_is_refused(make: PartyFactory) -> None:
 async def test_a_peer_that_never_finishes_its_handshake_is_dropped(
     stage: str, make: PartyFactory, short: Limits, events: Events
 ) -> None:
-    # The stages before this one must fit into the time.
-    seconds = 0.4 if stage == "before TLS" else 1.0
-    ada = await make("ada", limits=replace(short, handshake_seconds=seconds))
+    ada = await make("ada", limits=short)
     async with contextlib.AsyncExitStack() as stack:
         if stage.endswith(("TLS", "HTTP")):
             context = client_context() if stage.endswith("HTTP") else None
             reader, writer = await asyncio.open_connection(LOOPBACK, ada.port, ssl=context)
             stack.callback(writer.close)
+            await settle(short.handshake_seconds + 1)
             async with asyncio.timeout(PATIENCE_SECONDS):
                 with contextlib.suppress(ConnectionError):
                     assert await reader.read() == b""
@@ -136,6 +136,7 @@ async def test_a_peer_that_never_finishes_its_handshake_is_dropped(
                 bruno = Party("bruno")
                 hello = bruno.network._local.hello(bytes(32))
                 await socket.send_bytes(encode_message(m.Envelope(hello)))
+            await settle(short.handshake_seconds + 1)
             assert (await close_of(socket)).code == CloseCode.TOO_SLOW
     await ada.network.stop()
     assert len(events("channel.refused")) == 1
@@ -268,9 +269,7 @@ async def test_a_peer_whose_messages_are_worked_on_slowly_is_not_taken_for_dead(
     for number in range(1, 40):
         await link.send(m.Same(number))
     there = await ada.until_linked(bruno)
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(1.5):
-            await there.wait_over()
+    await settle(1.5)
     assert not there.closed
     gate.set()
     await ada.until(lambda: len(ada.heard.messages) == 39)

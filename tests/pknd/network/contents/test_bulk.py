@@ -6,7 +6,6 @@ import asyncio
 import hashlib
 import os
 import sqlite3
-import subprocess
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager
@@ -33,13 +32,16 @@ from pknd.storage.store.contents.blocks import bytes_used, get_block, is_complet
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.records.lookup import get
+from tests.support.disk import small_volume
 from tests.support.inside import Inside, until
 from tests.support.party import LOOPBACK, Party
+from tests.support.settling import settle
 
 MB = 1024 * 1024
 SIZE = 12 * MB + 345
 PARTS = [(0, 1), (MB - 1, MB + 1), (5 * MB, 7 * MB), (SIZE - 10, SIZE), (SIZE, SIZE + 5)]
 PATIENCE_SECONDS = 60.0
+SOON_SECONDS = 10.0
 
 
 def content(seed: str, size: int = SIZE) -> bytes:
@@ -64,10 +66,8 @@ async def meet(one: Daemon, other: Daemon) -> None:
 
 
 async def arrived(inside: Inside, cid: Cid) -> None:
-    def here() -> bool:
-        return inside.env.store.read_now(lambda db: get(db, cid)) is not None
-
-    await until("the record", here)
+    await settle()
+    assert inside.env.store.read_now(lambda db: get(db, cid)) is not None
 
 
 async def published(one: Inside, path: Path, audience: str = "public") -> Cid:
@@ -110,13 +110,29 @@ def delay_chunks(holder: Inside, wait: Callable[[], Awaitable[object]]) -> None:
     provider.give = late
 
 
+@pytest.fixture(autouse=True)
+def _nothing_unasked(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a content come only when the test asks for it."""
+    monkeypatch.setattr("pknd.network.contents.fetcher.DOCUMENT_BYTES", 0)
+
+
+@asynccontextmanager
+async def two(tmp_path: Path) -> AsyncIterator[tuple[Inside, Inside]]:
+    """Ann, who writes, and Ben. They trust each other, and are connected."""
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    async with ann.running() as a, ben.running() as b:
+        await trusting(a, b)
+        await meet(b, a)
+        yield ann, ben
+
+
 @asynccontextmanager
 async def three(tmp_path: Path) -> AsyncIterator[tuple[Inside, Inside, Inside]]:
-    """Ann, who writes, Ben, and Cat; all know and trust each other."""
-    ann, ben, cat = (Inside(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
-    async with ann.running() as a, ben.running() as b, cat.running() as c:
-        await trusting(a, b, c)
-        await meet(b, a)
+    """The two, and Cat. All trust each other, and Cat is not connected yet."""
+    cat = Inside("Cat", tmp_path)
+    async with two(tmp_path) as (ann, ben), cat.running():
+        await trusting(ann.daemon, cat.daemon)
+        await trusting(ben.daemon, cat.daemon)
         yield ann, ben, cat
 
 
@@ -152,22 +168,13 @@ async def test_who_has_fetched_passes_on_what_the_author_cannot_give_any_more(tm
     async with three(tmp_path) as (ann, ben, cat):
         path = written(tmp_path, data)
         item = await published(ann, path, "trusted")
-        await until("the sealed one", lambda: bool(ben.env.store.read_now(_items)))
+        await settle()
         item = ben.env.store.read_now(_items)[0]
         assert await whole(ben, item) == data
         path.unlink()
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         await arrived(cat, item)
-        held, network = ben.env.store.read_now(lambda db: get(db, item)), ben.daemon.network
-        assert held is not None
-        await until(
-            "Cat to show Ben the key",
-            lambda: (
-                (link := network.channel.links.get(cat.env.keys.device)) is not None
-                and network.sync.may_see(link, held.scope)
-            ),
-        )
         assert await whole(cat, item) == data
         assert bytes_from(cat, ben) > SIZE
 
@@ -199,7 +206,7 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
     async with three(tmp_path) as (ann, ben, cat):
         await ann.daemon.social.people.untrust(did_key(cat.daemon.social.people.view.me))
         await published(ann, written(tmp_path, content("not for cat")), "trusted")
-        await until("the sealed one", lambda: bool(ben.env.store.read_now(_items)))
+        await settle()
         [item] = ben.env.store.read_now(_items)
         await meet(cat.daemon, ann.daemon)
         assert (await fetched(ben, item)).complete
@@ -225,16 +232,10 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
 
 async def test_a_part_is_had_without_what_lies_before_it(tmp_path: Path) -> None:
     data = content("a part")
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         for audience in ("public", "private"):
             item = await published(ann, written(tmp_path, data, f"{audience}.bin"), audience)
-            for first, last in [
-                (0, 1),
-                (MB - 1, MB + 1),
-                (5 * MB, 7 * MB),
-                (SIZE - 10, SIZE),
-                (SIZE, SIZE + 5),
-            ]:
+            for first, last in PARTS:
                 assert await whole(ann, item, first=first, last=last) == data[first:last]
             assert await whole(ann, item) == data
         item = await published(ann, written(tmp_path, data, "public.bin"))
@@ -244,14 +245,15 @@ async def test_a_part_is_had_without_what_lies_before_it(tmp_path: Path) -> None
 
 async def test_a_reader_gets_the_beginning_while_the_rest_comes_and_may_leave(tmp_path: Path) -> None:
     data = content("a reader", 40 * MB)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         got = await ben.daemon.library.items.payload(cid_text(item), timeout_s=PATIENCE_SECONDS)
         first = await anext(got.chunks)
         assert first == data[:MB]
         await got.chunks.aclose()
-        await until("the fetch to end", lambda: not ben.daemon.network.fetcher._tasks)
+        await settle()
+        assert not ben.daemon.network.fetcher._tasks
         assert await whole(ben, item) == data
         assert bytes_from(ben, ann) < 40 * MB + 6 * MB
 
@@ -270,7 +272,7 @@ async def test_who_does_not_answer_does_not_hold_up_the_end(
         yield m.Pong()
 
     silent.answer = never
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         await silent.start()
         try:
             await ben.daemon.network.channel.dial(LOOPBACK, silent.port)
@@ -299,7 +301,7 @@ async def test_a_fetch_that_is_given_up_before_it_began_is_begun_anew(
         return effects
 
     monkeypatch.setattr(Schedule, "next", at_once)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, content("given up", 3 * MB)))
         await arrived(ben, item)
         async with asyncio.timeout(20):
@@ -319,12 +321,13 @@ async def test_a_reader_who_leaves_with_the_last_byte_leaves_a_content_that_is_c
 
     monkeypatch.setattr(MissingBlocks, "note_complete", late)
     data = content("the last byte", 3 * MB)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         assert await whole(ben, item) == data
         has_left.set()
-        await until("the fetch to end", lambda: not ben.daemon.network.fetcher._tasks)
+        await settle()
+        assert not ben.daemon.network.fetcher._tasks
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
         assert ben.env.store.read_now(lambda db: is_complete(db, row))
 
@@ -344,7 +347,7 @@ async def test_a_reader_who_comes_while_an_abandoned_fetch_closes_gets_the_conte
     # As when all blocks that it knows of so far are on their way to the disk.
     monkeypatch.setattr(download.ContentDownload, "has_all", True)
     data = content("a seek")
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         delay_chunks(ann, may_go_on.wait)
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
@@ -375,7 +378,7 @@ async def test_a_fetch_that_ends_while_the_disk_works_waits_for_it(
         sync(self)
 
     monkeypatch.setattr(PartialFile, "sync", slow)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, content("a slow disk")))
         await arrived(ben, item)
         got = asyncio.create_task(whole(ben, item))
@@ -408,7 +411,7 @@ async def test_a_block_that_two_have_brought_counts_once(
 
     monkeypatch.setattr(download.ContentDownload, "_came", twice)
     data = content("twice")
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
@@ -422,7 +425,7 @@ async def test_a_block_that_two_have_brought_counts_once(
 
 async def test_a_content_of_equal_chunks_is_one_block(tmp_path: Path) -> None:
     data = bytes(9 * MB)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         assert await whole(ben, item) == data
@@ -430,14 +433,18 @@ async def test_a_content_of_equal_chunks_is_one_block(tmp_path: Path) -> None:
 
 
 async def test_nothing_is_had_from_nobody_and_that_is_said_soon(tmp_path: Path) -> None:
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         path = written(tmp_path, content("gone"))
         item = await published(ann, path)
         await arrived(ben, item)
         path.unlink()
-        assert not (await fetched(ben, item)).complete
+        fetching = asyncio.create_task(fetched(ben, item))
+        await settle(SOON_SECONDS)
+        assert not fetching.result().complete
+        reading = asyncio.create_task(whole(ben, item))
+        await settle(SOON_SECONDS)
         with pytest.raises(DomainError, match="author has changed or removed the file"):
-            await whole(ben, item)
+            reading.result()
 
 
 async def test_without_its_author_it_is_said_that_nobody_online_holds_it(tmp_path: Path) -> None:
@@ -447,14 +454,15 @@ async def test_without_its_author_it_is_said_that_nobody_online_holds_it(tmp_pat
             await meet(b, a)
             item = await published(ann, written(tmp_path, content("away")))
             await arrived(ben, item)
-        await until("Ann to be gone", lambda: not b.network.channel.links)
+        await settle()
+        assert not b.network.channel.links
         with pytest.raises(DomainError, match="no connected peer has the content"):
             await whole(ben, item)
 
 
 async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path: Path) -> None:
     data = content("retracted", 40 * MB)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         fetch = ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS)
@@ -465,7 +473,8 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
         async with asyncio.timeout(PATIENCE_SECONDS):
             async for _ in fetch:
                 continue
-        await until("the record to go", lambda: ben.env.store.read_now(lambda db: get(db, item)) is None)
+        await settle()
+        assert ben.env.store.read_now(lambda db: get(db, item)) is None
         await ben.env.store.erase_traces()
         await ben.env.store.maintain(now=ben.now())
         assert [path for path in (ben.folder / "blocks").rglob("*") if path.is_file()] == []
@@ -476,7 +485,7 @@ async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(
 ) -> None:
     monkeypatch.setattr("pknd.storage.store.store.AT_ONCE_BYTES", 0)  # as with a large database
     data = content("not the retracted one", 40 * MB)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         others = [await published(ben, written(tmp_path, b"a note", f"{n}.txt")) for n in range(3)]
         await arrived(ben, item)
@@ -490,7 +499,7 @@ async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(
 
 async def test_a_text_is_shown_once_it_came(tmp_path: Path) -> None:
     text = "A long text about tides. " * 100_000
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, text.encode(), "tides.txt"))
         await arrived(ben, item)
         detail = await ben.daemon.library.items.show(cid_text(item), fetch=False, timeout_s=1)
@@ -503,13 +512,8 @@ async def test_a_text_is_shown_once_it_came(tmp_path: Path) -> None:
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    folder = tmp_path / "volume"
-    folder.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "tmpfs", str(folder)], check=True)
-    try:
+    with small_volume(tmp_path, 24) as folder:
         yield folder
-    finally:
-        subprocess.run(["umount", str(folder)], check=True)
 
 
 @pytest.mark.needs("root")
@@ -556,7 +560,7 @@ async def test_a_disk_that_spoils_whatever_it_gets_ends_the_fetch(
         return await complete(self)
 
     monkeypatch.setattr(MissingBlocks, "note_complete", spoiled)
-    async with three(tmp_path) as (ann, ben, _):
+    async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, content("spoiled", 3 * MB)))
         await arrived(ben, item)
         with pytest.raises(DomainError, match="cannot be read back"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import Any
@@ -26,7 +27,6 @@ from pknd.network.peers.dial_outcome import (
 )
 from pknd.network.peers.dial_plan import (
     DIALS_AT_ONCE,
-    MOST_TARGETS,
     REFUSED_SECONDS,
     SHORT_SECONDS,
     Address,
@@ -34,8 +34,8 @@ from pknd.network.peers.dial_plan import (
 )
 from pknd.network.peers.dialer import GUEST_SECONDS, Dialer
 from pknd.network.peers.mdns import SERVICE, FoundInstance, blinded_id
+from tests.support.settling import settle
 
-_MOST_TURNS = 10_000
 ME, ADA, BRUNO = (DeviceId(bytes([n]) * 32) for n in (1, 2, 3))
 HERE, THERE = ("192.0.2.1", 7867), ("192.0.2.2", 7867)
 
@@ -157,22 +157,28 @@ def test_an_instance_that_says_goodbye_is_not_dialled_any_more() -> None:
     assert plans.next_due(nobody) is None
 
 
-def test_a_flood_of_instances_costs_a_bounded_amount_and_no_peer_that_was_met() -> None:
+@pytest.fixture
+def most_targets(monkeypatch: pytest.MonkeyPatch) -> int:
+    monkeypatch.setattr("pknd.network.peers.dial_plan.MOST_TARGETS", 200)
+    return 200
+
+
+def test_a_flood_of_instances_costs_a_bounded_amount_and_no_peer_that_was_met(most_targets: int) -> None:
     plans = plan()
     plans.add(ADA, [HERE], "manual", 0.0)
-    for number in range(MOST_TARGETS * 2):
+    for number in range(most_targets * 2):
         plans.instance(f"flood {number}", None, [(f"10.0.{number % 250}.{number // 250}", 1)], 0.0)
-    assert len(plans._targets) == MOST_TARGETS and ADA in plans._targets
+    assert len(plans._targets) == most_targets and ADA in plans._targets
     assert len(plans.begin(1.0, nobody)) == DIALS_AT_ONCE
 
 
-def test_a_flood_of_strangers_who_dial_us_takes_nobodys_place() -> None:
+def test_a_flood_of_strangers_who_dial_us_takes_nobodys_place(most_targets: int) -> None:
     plans = plan()
     plans.add(ADA, [HERE], "manual", 0.0)
     plans.instance("near", None, [THERE], 0.0)
-    for number in range(MOST_TARGETS * 2):
+    for number in range(most_targets * 2):
         plans.add(DeviceId(number.to_bytes(32, "big")), [(f"10.0.0.{number % 250}", 1)], "inbound", 0.0)
-    assert len(plans._targets) == MOST_TARGETS and {ADA, "near"} <= plans._targets.keys()
+    assert len(plans._targets) == most_targets and {ADA, "near"} <= plans._targets.keys()
 
 
 @pytest.mark.parametrize("code", list(CloseCode))
@@ -225,16 +231,13 @@ def found(device: DeviceId, address: Address, name: str = "0123456789abcdef") ->
     return FoundInstance(f"{name}.{SERVICE}", (address[0],), address[1], blinded_id(device, name))
 
 
-async def run_until(what: Callable[[], bool], dialler: Dialer) -> None:
-    running = asyncio.ensure_future(dialler.run())
-    for _ in range(_MOST_TURNS):
-        if what():
-            break
-        await asyncio.sleep(0)
-    else:
-        pytest.fail("it did not come about")
+async def run(dialling: Dialer) -> None:
+    """Let the dialer work until it is idle."""
+    running = asyncio.create_task(dialling.run())
+    await settle()
     running.cancel()
-    await asyncio.gather(running, return_exceptions=True)
+    with suppress(asyncio.CancelledError):
+        await running
 
 
 async def test_a_peer_found_and_remembered_is_dialled_once() -> None:
@@ -243,7 +246,8 @@ async def test_a_peer_found_and_remembered_is_dialled_once() -> None:
     dialling.remember(ADA, (HERE,), "manual")
     dialling.seen(found(ADA, HERE))
     dialling.seen(found(ADA, HERE, "fedcba9876543210"))
-    await run_until(lambda: ADA in connections.connected, dialling)
+    await run(dialling)
+    assert ADA in connections.connected
     assert connections.dialled == {HERE: 1}
     assert dialling.found_by == {ADA: "manual"}
 
@@ -252,16 +256,10 @@ async def test_a_stranger_found_is_dialled_and_recognised_from_then_on() -> None
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [])
     dialling.seen(found(ADA, HERE))
-    await run_until(lambda: ADA in connections.connected, dialling)
+    await run(dialling)
+    assert ADA in connections.connected
     dialling.seen(found(ADA, THERE))
-    turns = 0
-
-    def twenty_turns() -> bool:
-        nonlocal turns
-        turns += 1
-        return turns > 20
-
-    await run_until(twenty_turns, dialling)
+    await run(dialling)
     assert connections.dialled == {HERE: 1}
 
 
@@ -269,8 +267,7 @@ async def test_who_dialled_us_is_not_dialled_back() -> None:
     connections = Scripted({HERE: ADA}, connected={ADA})
     dialling = dialer(connections, [])
     dialling.seen(found(ADA, HERE))
-    turns = iter(range(20))
-    await run_until(lambda: next(turns, None) is None, dialling)
+    await run(dialling)
     assert not connections.dialled
 
 
@@ -278,8 +275,7 @@ async def test_oneself_found_by_mdns_is_not_dialled() -> None:
     connections = Scripted({})
     dialling = dialer(connections, [])
     dialling.seen(found(ME, HERE))
-    turns = iter(range(20))
-    await run_until(lambda: next(turns, None) is None, dialling)
+    await run(dialling)
     assert not connections.dialled
 
 
@@ -289,7 +285,8 @@ async def test_the_next_address_is_tried_and_a_fault_does_not_end_the_dialling(
     connections = Scripted({HERE: ValueError("a fault"), THERE: ADA})
     dialling = dialer(connections, [ADA])
     dialling.remember(ADA, (HERE, THERE), "manual")
-    await run_until(lambda: ADA in connections.connected, dialling)
+    await run(dialling)
+    assert ADA in connections.connected
     assert connections.dialled == {HERE: 1, THERE: 1}
 
 
@@ -297,7 +294,7 @@ async def test_why_a_peer_cannot_be_reached_is_told() -> None:
     connections = Scripted({HERE: BRUNO})
     dialling = dialer(connections, [ADA])
     dialling.remember(ADA, (HERE,), "manual")
-    await run_until(lambda: dialling.problem(ADA) is not None, dialling)
+    await run(dialling)
     assert dialling.problem(ADA) == "another device answers at this address"
 
 
@@ -308,21 +305,15 @@ def many(count: int) -> dict[DeviceId, Address]:
 
 
 async def settled(dialling: Dialer, connections: Scripted) -> None:
-    """Until for twenty turns nobody more was dialled."""
-    quiet, before = 0, -1
-
-    def is_quiet() -> bool:
-        nonlocal quiet, before
-        for device in connections.connected:
-            if device not in met:
-                met.add(device)
-                dialling.met(device)
-        now = sum(connections.dialled.values())
-        quiet, before = (quiet + 1 if now == before else 0), now
-        return quiet > 20
-
+    """Let the dialer work, and tell it of each connection, until there is no new one."""
     met: set[DeviceId] = set()
-    await run_until(is_quiet, dialling)
+    while True:
+        for device in sorted(connections.connected - met):
+            met.add(device)
+            dialling.met(device)
+        await run(dialling)
+        if connections.connected <= met:
+            return
 
 
 @pytest.mark.parametrize(("count", "connected"), [(12, 12), (13, 6), (200, 6)])
@@ -359,10 +350,11 @@ async def test_of_too_many_that_dialled_us_one_has_time_to_join_and_is_dropped()
     for device in list(peers)[:9]:
         connections.connected.add(device)
         dialling.met(device)
-    await settled(dialling, connections)
+    await run(dialling)
     assert len(connections.connected) == 9
     now = GUEST_SECONDS
-    await run_until(lambda: len(connections.connected) == 8, dialling)
+    await run(dialling)
+    assert len(connections.connected) == 8
     assert not connections.dialled
 
 
@@ -384,7 +376,8 @@ async def test_a_crowded_friend_is_dialled_again_when_the_last_other_one_goes() 
     assert not connections.dialled
     dialling.lost(BRUNO)
     now += 2 * SHORT_SECONDS
-    await run_until(lambda: ADA in connections.connected, dialling)
+    await run(dialling)
+    assert ADA in connections.connected
 
 
 def test_who_was_sent_away_since_there_were_too_many_is_not_dialled_soon() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.circles import EpochKey
@@ -21,6 +21,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
+from tests.support.sizes import examples
 
 ANNA, BRUNO, CHIARA = Person("Anna"), Person("Bruno"), Person("Chiara")
 EPOCH = EpochKey(b"e" * 32)
@@ -59,8 +60,8 @@ def _pool() -> list[Arrival]:
 POOL = _pool()
 
 
+@examples(25, 60)
 @given(batches=st.lists(st.lists(st.sampled_from(POOL), max_size=30), max_size=3))
-@settings(max_examples=60, deadline=None)
 def test_a_batch_is_stored_as_its_records_one_by_one(
     batches: list[list[Arrival]], tmp_path_factory: pytest.TempPathFactory
 ) -> None:

@@ -9,7 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.sums import PeriodSum
@@ -21,6 +21,7 @@ from pknd.storage.store.records.sums import PeriodRow, sums_at
 from pknd.storage.store.records.versions import set_near
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
+from tests.support.sizes import examples
 
 PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
 NEAR = frozenset({PEOPLE[0].author, PEOPLE[1].author})
@@ -136,7 +137,7 @@ def stored(folder: str, name: str, records: Sequence[Record]) -> tuple[State, se
     return state, expected_heads(held, NEAR)
 
 
-@settings(max_examples=40)
+@examples(15, 40)
 @given(histories(), st.randoms(use_true_random=False))
 def test_any_order_of_arrival_gives_the_same_store(history: list[Record], random: object) -> None:
     shuffled = list(history)

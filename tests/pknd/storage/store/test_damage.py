@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
-import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -17,23 +15,12 @@ from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.store import Store
+from tests.support.homes import filled_home
 from tests.support.people import NOW, Person
+from tests.support.settling import settle
 
 PAGE = 4096
 NOTES = 300
-
-
-async def filled(home: Path, person: Person) -> None:
-    store = Store.open(home)
-
-    def fill(db: sqlite3.Connection) -> None:
-        person.join(db)
-        for number in range(NOTES):
-            ingest(db, person.note(f"Note {number}", excerpt="x" * 500, time=NOW + number), now=NOW)
-
-    await store.write(fill)
-    await store.back_up()
-    await store.close()
 
 
 def overwrite_middle(path: Path) -> None:
@@ -43,23 +30,17 @@ def overwrite_middle(path: Path) -> None:
         file.write(os.urandom(8 * PAGE))
 
 
-async def until(what: str, happened: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 20
-    while not happened():
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        await asyncio.sleep(0.01)
-
-
 async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writing(
     tmp_path: Path, anna: Person
 ) -> None:
-    await filled(tmp_path, anna)
+    await filled_home(tmp_path, anna, notes=NOTES)
     overwrite_middle(tmp_path / "pkn.db")
     before = backups(tmp_path)
     store = Store.open(tmp_path, checked_bytes=0)
     store.look_through()
     await store.looked()
-    await until("the damage to be found", lambda: store.is_damaged)
+    await settle()
+    assert store.is_damaged
     [problem] = store.problems
     assert "is damaged" in problem and "repair --yes`" in in_words(problem)
     with pytest.raises(StoreDamaged):
@@ -74,7 +55,7 @@ async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writ
 
 
 async def test_damage_that_a_reader_meets_ends_writing_too(tmp_path: Path, anna: Person) -> None:
-    await filled(tmp_path, anna)
+    await filled_home(tmp_path, anna, notes=NOTES)
     store = Store.open(tmp_path)
     overwrite_middle(tmp_path / "pkn.db")
     with pytest.raises(StoreDamaged):
@@ -89,7 +70,7 @@ async def test_damage_that_a_reader_meets_ends_writing_too(tmp_path: Path, anna:
 async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
     tmp_path: Path, anna: Person
 ) -> None:
-    await filled(tmp_path, anna)
+    await filled_home(tmp_path, anna, notes=NOTES)
     before = backups(tmp_path)
     store = Store.open(tmp_path)
     overwrite_middle(tmp_path / "pkn.db")
@@ -106,7 +87,7 @@ async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
 
 
 async def test_a_damaged_backup_is_passed_over_and_replaced(tmp_path: Path, anna: Person) -> None:
-    await filled(tmp_path, anna)
+    await filled_home(tmp_path, anna, notes=NOTES)
     [good] = backups(tmp_path)
     newer = good.with_name("pkn-20991231T000000.db")
     newer.write_bytes(good.read_bytes())
@@ -115,7 +96,7 @@ async def test_a_damaged_backup_is_passed_over_and_replaced(tmp_path: Path, anna
 
 
 async def test_no_group_of_writes_is_kept_where_one_met_damage(tmp_path: Path, anna: Person) -> None:
-    await filled(tmp_path, anna)
+    await filled_home(tmp_path, anna, notes=NOTES)
     store = Store.open(tmp_path)
 
     def meet(_: sqlite3.Connection) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import sqlite3
-import subprocess
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
@@ -20,22 +19,17 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
+from tests.support.disk import small_volume
 from tests.support.homes import occupy
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.needs("root")
-VOLUME_BYTES = 4 * 1024 * 1024
 
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    folder = tmp_path / "volume"
-    folder.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={VOLUME_BYTES}", "tmpfs", str(folder)], check=True)
-    try:
+    with small_volume(tmp_path, 4) as folder:
         yield folder
-    finally:
-        subprocess.run(["umount", str(folder)], check=True)
 
 
 @pytest.fixture

@@ -7,8 +7,7 @@ import contextlib
 import random
 import shutil
 import sqlite3
-import time
-from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -20,20 +19,14 @@ from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.store import Store
+from tests.support.disk import files_with
+from tests.support.empty_store import new_store
 from tests.support.people import NOW, Person
+from tests.support.settling import settle
+from tests.support.sizes import sizes
 
 WORD = b"zanzibarine"
-
-
-def holding(home: Path, word: bytes) -> list[str]:
-    """The files of a home that hold a word; an item's payload says it in another order of letters."""
-    found = []
-    for path in home.rglob("*"):
-        # Erasure deletes files meanwhile.
-        with contextlib.suppress(FileNotFoundError):
-            if path.is_file() and word in path.read_bytes():
-                found.append(str(path.relative_to(home)))
-    return found
+holding = partial(files_with, log_index=True)
 
 
 def telling(person: Person, word: str, number: int) -> Record:
@@ -56,9 +49,10 @@ def fill(db: sqlite3.Connection, store: Store, person: Person, words: list[str])
     return records
 
 
-async def test_a_retracted_word_is_in_no_file(store: Store, anna: Person) -> None:
+@sizes("count", 30, 120)
+async def test_a_retracted_word_is_in_no_file(count: int, store: Store, anna: Person) -> None:
     rng = random.Random(7)
-    words = [f"w{rng.randrange(10**9):09d}zanzibarine" for _ in range(120)]
+    words = [f"w{rng.randrange(10**9):09d}zanzibarine" for _ in range(count)]
     records = await store.write(lambda db: fill(db, store, anna, words))
     await store.back_up()
     assert holding(store.home, WORD)
@@ -66,13 +60,13 @@ async def test_a_retracted_word_is_in_no_file(store: Store, anna: Person) -> Non
         await store.write(lambda db, r=record: ingest(db, anna.retraction(r.item_id), now=NOW))  # type: ignore[misc]
     assert await store.erase_traces()
     for word in words[::2]:
-        assert holding(store.home, word.encode()) == []
+        assert holding(store.home, word.encode()) == set()
     for word in words[1::2]:
         assert holding(store.home, word.encode())
     for record in records[1::2]:
         await store.write(lambda db, r=record: ingest(db, anna.retraction(r.item_id), now=NOW))  # type: ignore[misc]
     assert await store.erase_traces()
-    assert holding(store.home, WORD) == []
+    assert holding(store.home, WORD) == set()
     assert (await store.read(counts)).items == 0
 
 
@@ -106,18 +100,12 @@ async def test_copies_that_pages_keep_when_they_divide_and_join_are_erased_too(
     assert all(words[number].encode() in data for number in order[300:])
 
 
-async def until(what: str, happened: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 20
-    while not happened():
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        await asyncio.sleep(0.01)
-
-
 async def test_left_alone_erasure_happens_by_itself(store: Store, anna: Person) -> None:
     [record] = await store.write(lambda db: fill(db, store, anna, ["zanzibarine"]))
     await store.back_up()
     await store.write(lambda db: ingest(db, anna.retraction(record.id), now=NOW))
-    await until("the word to be gone", lambda: not holding(store.home, WORD))
+    await settle()
+    assert holding(store.home, WORD) == set()
 
 
 async def test_what_a_crash_left_over_is_erased_at_the_next_start(
@@ -125,7 +113,7 @@ async def test_what_a_crash_left_over_is_erased_at_the_next_start(
 ) -> None:
     # Erasure must not begin while the home is copied.
     monkeypatch.setattr("pknd.storage.store.store.IDLE_SECONDS", None)
-    store = Store.open(tmp_path / "first")
+    store = new_store(tmp_path / "first")
     records = await store.write(lambda db: fill(db, store, anna, ["zanzibarine", "otherwise zanzibarine"]))
 
     def retract(db: sqlite3.Connection) -> None:
@@ -139,7 +127,8 @@ async def test_what_a_crash_left_over_is_erased_at_the_next_start(
     assert holding(crashed, WORD)
     monkeypatch.undo()
     again = Store.open(crashed)
-    await until("the word to be gone", lambda: not holding(crashed, WORD))
+    await settle()
+    assert holding(crashed, WORD) == set()
     await again.close()
 
 
@@ -185,6 +174,6 @@ async def test_a_reader_elsewhere_delays_erasure_but_does_not_prevent_it(store: 
         assert not await store.erase_traces()
         other.execute("ROLLBACK")
     await store.maintain(now=NOW)
-    assert holding(store.home, WORD) == []
+    assert holding(store.home, WORD) == set()
     # With the traces went the old backups; there is a new one at once.
     assert list((store.home / "backups").iterdir())

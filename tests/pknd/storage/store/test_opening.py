@@ -48,22 +48,9 @@ from pknd.storage.store.migrations import schema
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
-from tests.support.homes import garbage
+from tests.support.homes import filled_home, garbage
 from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
-
-
-async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:
-    store = Store.open(home)
-
-    def fill(db: sqlite3.Connection) -> None:
-        person.join(db)
-        for number in range(notes):
-            ingest(db, person.note(f"Note {number}", excerpt="x" * 500, time=NOW + number), now=NOW)
-
-    await store.write(fill)
-    await store.back_up()
-    await store.close()
 
 
 @pytest.fixture

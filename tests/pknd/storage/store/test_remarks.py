@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.circles import EpochKey
@@ -23,6 +23,7 @@ from pknd.storage.store.social.people import set_opinion
 from tests.support.empty_store import new_database
 from tests.support.homes import undo_migration
 from tests.support.people import NOW, Person
+from tests.support.sizes import examples
 
 ANNA, BRUNO, CHIARA = PEOPLE = (Person("Anna"), Person("Bruno"), Person("Chiara"))
 NEAR = {ANNA.author, BRUNO.author}
@@ -132,7 +133,7 @@ def stored(records: Sequence[Record]) -> State:
         return state_of(db)
 
 
-@settings(max_examples=60)
+@examples(20, 60)
 @given(histories(), st.randoms(use_true_random=False))
 def test_any_order_of_arrival_gives_the_same_remarks(history: list[Record], random: object) -> None:
     shuffled = list(history)

@@ -11,7 +11,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.records.circles import EpochKey, open_sealed
@@ -29,6 +29,7 @@ from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, devices_of, vouches
 from tests.support.people import NOW, Person
+from tests.support.sizes import examples
 
 LAPTOP, DESK, BRUNO, CHIARA = Person("Anna"), Person("Anna"), Person("Bruno"), Person("Chiara")
 DESK.device = Person("Desk").device
@@ -106,7 +107,7 @@ def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connecti
         yield db
 
 
-@settings(max_examples=30)
+@examples(10, 30)
 @given(seed=st.integers(0, 2**32))
 def test_any_order_ends_as_if_the_thief_had_never_written(empty: sqlite3.Connection, seed: int) -> None:
     random = Random(seed)

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import random
 import sqlite3
 from math import isclose
-from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from bench.payloads import text_payload
@@ -27,6 +25,8 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
+from tests.support.settling import settle
+from tests.support.sizes import examples
 
 ANNA = Person("Anna")
 STEMS = tuple(range(100, 140))
@@ -74,7 +74,8 @@ def found_by(reader: IndexReader, stem: int) -> dict[int, int]:
 
 
 @pytest.mark.usefixtures("small")
-@settings(max_examples=25, deadline=None)
+@examples(5, 25)
+@example(seed=0)
 @given(seed=st.integers(0, 2**32))
 def test_any_history_of_an_index_finds_what_is_in_it(
     seed: int, tmp_path_factory: pytest.TempPathFactory
@@ -185,22 +186,17 @@ def test_many_documents_are_found_by_what_each_alone_is_found_by(db: sqlite3.Con
 
 
 async def test_what_was_forgotten_is_taken_out_when_nothing_else_is_written(
-    tmp_path: Path, anna: Person
+    store: Store, anna: Person
 ) -> None:
-    store = Store.open(tmp_path)
-    try:
-        await store.write(lambda db: anna.join(db))
-        first = anna.note("Drag of a sphere")
-        again = anna.note("Drag, again", item=first.id, replaces=(first.id,), time=NOW + 1)
-        await store.write(lambda db: [ingest(db, record, now=NOW) for record in (first, again)])
-        async with asyncio.timeout(20):
-            while not await store.read(index.is_tidy):
-                pass
-        query = parse_query("drag", ["en"])
-        matches = await store.read(lambda db: list(Matches(db, query, statistics_of(db, query))))
-        assert len(matches) == 1
-    finally:
-        await store.close()
+    await store.write(anna.join)
+    first = anna.note("Drag of a sphere")
+    again = anna.note("Drag, again", item=first.id, replaces=(first.id,), time=NOW + 1)
+    await store.write(lambda db: [ingest(db, record, now=NOW) for record in (first, again)])
+    await settle()
+    assert await store.read(index.is_tidy)
+    query = parse_query("drag", ["en"])
+    matches = await store.read(lambda db: list(Matches(db, query, statistics_of(db, query))))
+    assert len(matches) == 1
 
 
 def test_a_document_without_a_word_to_find_it_by_is_stored_in_an_empty_index(

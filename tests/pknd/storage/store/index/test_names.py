@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import random
 import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
 from itertools import islice
 
 import pytest
@@ -19,6 +21,7 @@ from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, name_of
 from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.ingest import ingest
+from tests.support.empty_store import new_database
 from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person
 
@@ -39,10 +42,17 @@ FILLER = [
 ]
 
 
-@pytest.fixture
-def notes(db: sqlite3.Connection, anna: Person) -> dict[int, Record]:
+@pytest.fixture(scope="module")
+def filled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]:
+    """The database of `notes`, which tests only read."""
+    with closing(new_database(tmp_path_factory.mktemp("names") / "pkn.db")) as db:
+        yield db
+
+
+@pytest.fixture(scope="module")
+def notes(filled: sqlite3.Connection, anna: Person) -> dict[int, Record]:
     """Many short notes that mention some words, and a few longer ones that are called by them."""
-    anna.join(db)
+    anna.join(filled)
     chance = random.Random(1)
     made: list[tuple[str, str, tuple[str, ...]]] = [
         (f"Day {number}", "postgres backups postgres", ()) for number in range(MENTIONS)
@@ -50,13 +60,13 @@ def notes(db: sqlite3.Connection, anna: Person) -> dict[int, Record]:
     for title, *extra in (("Postgres backups",), ("Planning", "backups"), ("Postgres",)):
         made.append((title, " ".join(chance.choices(FILLER, k=200)), tuple(extra)))
     found = {}
-    db.execute("BEGIN")
+    filled.execute("BEGIN")
     for number, (title, text, tags) in enumerate(made):
         sketch = make_sketch(analyse(f"{title}\n{text}", "en"))
         item = Item(title, tags, "en", "", sketch, text_payload(text))
         record = anna.record("note", item, time=NOW - number)
-        found[ingest(db, record, now=NOW).rowid] = record
-    db.execute("COMMIT")
+        found[ingest(filled, record, now=NOW).rowid] = record
+    filled.execute("COMMIT")
     return found
 
 
@@ -82,14 +92,16 @@ def best(db: sqlite3.Connection, notes: dict[int, Record], words: str, most: int
     ],
 )
 def test_what_is_called_by_the_words_comes_before_what_mentions_them(
-    db: sqlite3.Connection, notes: dict[int, Record], words: str, expected: list[str]
+    filled: sqlite3.Connection, notes: dict[int, Record], words: str, expected: list[str]
 ) -> None:
-    assert best(db, notes, words, len(expected)) == expected
+    assert best(filled, notes, words, len(expected)) == expected
 
 
-def test_what_is_excluded_is_not_found_by_its_name(db: sqlite3.Connection, notes: dict[int, Record]) -> None:
-    assert "Postgres backups" not in best(db, notes, "postgres -backups", 400)
-    assert best(db, notes, "postgres -backups", 400) == ["Postgres"]
+def test_what_is_excluded_is_not_found_by_its_name(
+    filled: sqlite3.Connection, notes: dict[int, Record]
+) -> None:
+    assert "Postgres backups" not in best(filled, notes, "postgres -backups", 400)
+    assert best(filled, notes, "postgres -backups", 400) == ["Postgres"]
 
 
 def test_a_word_whose_number_stands_for_a_name_too_is_neither_more_nor_less(
