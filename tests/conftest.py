@@ -20,7 +20,7 @@ from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
-from tests.support import settling
+from tests.support import compiled_templates, settling
 from tests.support.forking import Forks
 from tests.windows import wine
 
@@ -119,6 +119,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()
+    compiled_templates.install()
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
 
