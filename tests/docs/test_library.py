@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from openapi_schema_validator import validate as validate_value
+from openapi_schema_validator import OAS32Validator
 from openapi_spec_validator import validate
 
 import pkn_client
@@ -92,13 +92,15 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
 
     def ask(route: Route[Any, Any]) -> bool:
         values: dict[str, str | int]
-        values = {"item": pkn.publish(f"Lift {route}").id, "person": "Bruno", "key": "max_disk", "number": 1}
+        values = {"person": "Bruno", "key": "max_disk", "number": 1}
         values |= {"path": str(tmp_path / route.path.replace("/", "-")), "address": "127.0.0.1:no-port"}
         needed = [
             one
             for one in (fields(route.request) if route.request else ())
             if one.default is MISSING is one.default_factory
         ]
+        if "item" in (*route.names, *(one.name for one in needed)):
+            values["item"] = pkn.publish(f"Lift {route}").id
         given = {one.name: values.get(one.name, 1 if one.type == "int" else "lift") for one in needed}
         request = route.request(**given) if route.request else None
         route = route.of(*(values.get(name, "lift") for name in route.names))
@@ -113,7 +115,7 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
         schema = content["application/x-ndjson" if isinstance(route, Stream) else "application/json"][
             "schema"
         ]
-        validate_value(reply, {**schema, "components": OPENAPI["components"]})
+        OAS32Validator({**schema, "components": OPENAPI["components"]}).validate(reply)
         return True
 
     # The page's examples read a content, and daemons in this process have no log.
@@ -122,8 +124,13 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
     assert sum([await asyncio.to_thread(ask, route) for route in routes]) > len(routes) / 2
 
 
-def test_the_document_is_valid_openapi() -> None:
-    validate(OPENAPI)
+@pytest.mark.parametrize("step", [10, pytest.param(1, marks=pytest.mark.long)])
+def test_the_document_is_valid_openapi(step: int) -> None:
+    """One generator writes all paths and schemas, so the quick run checks a sample of them."""
+    paths, schemas = list(OPENAPI["paths"].items()), list(OPENAPI["components"]["schemas"].items())
+    sample = {name: {} for name, _ in schemas} | dict(schemas[::step])
+    components = OPENAPI["components"] | {"schemas": sample}
+    validate(OPENAPI | {"paths": dict(paths[::step]), "components": components})
 
 
 def test_only_the_errors_of_the_commands_client_have_an_exit_status(tmp_path: Path) -> None:

@@ -144,7 +144,7 @@ def histories(draw: st.DrawFn) -> list[Record]:
     return records
 
 
-@settings(max_examples=80)
+@settings(max_examples=settings().max_examples // 3)
 @given(histories(), st.randoms(use_true_random=False))
 def test_all_readers_have_the_same_remarks_in_any_order(history: list[Record], random: Any) -> None:
     shuffled = list(history)

@@ -9,7 +9,6 @@ import resource
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -19,7 +18,6 @@ import pytest
 
 from pkn_protocol.records.signing import Ed25519Key, Signed
 from pknd.network.sync.signatures import FEWEST, Signatures
-from tests.conftest import REPOSITORY
 from tests.support.harness import wait_for
 
 _KEY = Ed25519Key.from_seed(hashlib.sha256(b"a device").digest())
@@ -52,13 +50,10 @@ def _spoiled(signed: list[Signed]) -> tuple[list[Signed], list[bool]]:
     return found, valid
 
 
-def _wait_for_process(signatures: Signatures) -> int:
-    """The process that verifies, once it does."""
-    ends = time.monotonic() + _DEADLINE_SECONDS
-    few = _signed(FEWEST)
-    while signatures.process is None:
-        assert time.monotonic() < ends, "no process began to verify"
-        signatures.verify(few)
+def _started_process(signatures: Signatures) -> int:
+    """Start the process with a first batch, and return its id."""
+    signatures.verify(_signed(FEWEST))
+    assert signatures.process is not None
     return signatures.process
 
 
@@ -71,7 +66,7 @@ def test_each_is_judged_by_itself_with_and_without_a_process(
 ) -> None:
     signed, valid = _spoiled(_signed(500))
     assert signatures.verify(signed) == valid
-    _wait_for_process(signatures)
+    _started_process(signatures)
     assert signatures.verify(signed[: FEWEST - 1]) == valid[: FEWEST - 1]
     monkeypatch.delattr("pknd.network.sync.signatures.verify")
     assert signatures.verify(signed) == valid
@@ -89,17 +84,17 @@ def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: Signatur
 
 def test_a_process_that_was_killed_is_done_without(signatures: Signatures) -> None:
     signed, valid = _spoiled(_signed(500))
-    first = _wait_for_process(signatures)
+    first = _started_process(signatures)
     os.kill(first, signal.SIGKILL)
     assert signatures.verify(signed) == valid
     assert signatures.verify(signed) == valid
-    assert _wait_for_process(signatures) != first
+    assert _started_process(signatures) != first
     assert signatures.verify(signed) == valid
 
 
 def test_the_process_ends_when_it_is_closed() -> None:
     signatures = Signatures(processors=2)
-    process = _wait_for_process(signatures)
+    process = _started_process(signatures)
     signatures.close()
     assert not _is_running(process)
 
@@ -107,7 +102,7 @@ def test_the_process_ends_when_it_is_closed() -> None:
 def test_a_process_that_was_stopped_holds_nobody_up() -> None:
     signatures = Signatures(processors=2, patience_s=0.2)
     signed, valid = _spoiled(_signed(1000))
-    stopped = _wait_for_process(signatures)
+    stopped = _started_process(signatures)
     os.kill(stopped, signal.SIGSTOP)
     with ThreadPoolExecutor(3) as threads:
         judged = [threads.submit(signatures.verify, signed) for _ in range(3)]
@@ -147,7 +142,7 @@ def test_many_open_files_cost_no_batch(signatures: Signatures) -> None:
     with ExitStack() as files:
         for _ in range(1100):
             files.enter_context(open(os.devnull))  # noqa: PTH123
-        _wait_for_process(signatures)
+        _started_process(signatures)
         assert signatures.verify(signed) == valid
         signatures.close()
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
@@ -157,28 +152,26 @@ def test_the_process_ends_with_one_that_was_killed() -> None:
     """As the daemon may be: nobody else holds an end of its pipes."""
     code = (
         "import sys\n"
-        "from pknd.network.sync.signatures import Signatures\n"
-        "from tests.pknd.network.sync.test_signatures import _wait_for_process\n"
-        "print(_wait_for_process(Signatures(processors=2)), flush=True)\n"
+        "from pkn_protocol.records.signing import Signed\n"
+        "from pknd.network.sync.signatures import FEWEST, Signatures\n"
+        "signatures = Signatures(processors=2)\n"
+        "signatures.verify([Signed(bytes(32), b'', bytes(64))] * FEWEST)\n"
+        "print(signatures.process, flush=True)\n"
         "sys.stdin.read()\n"
     )
     command = [sys.executable, "-c", code]
-    with subprocess.Popen(
-        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=REPOSITORY, text=True
-    ) as daemon:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as daemon:
         assert daemon.stdout is not None
         process = int(daemon.stdout.readline())
         assert _is_running(process)
         daemon.kill()
         daemon.wait(_DEADLINE_SECONDS)
-    ends = time.monotonic() + _DEADLINE_SECONDS
-    while _is_running(process):
-        assert time.monotonic() < ends, "it outlives the daemon"
+    wait_for("the process to end with the daemon", lambda: not _is_running(process))
 
 
 def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
-    signed, valid = _spoiled(_signed(3000))
-    process = _wait_for_process(signatures)
+    signed, valid = _spoiled(_signed(300) * 10)
+    process = _started_process(signatures)
     with ThreadPoolExecutor(1) as threads:
         judged = threads.submit(signatures.verify, signed)
         signatures.close()

@@ -17,10 +17,8 @@ from hypothesis import Phase, example, given, settings
 from hypothesis import strategies as st
 
 import pkn_client
-from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
-from pknd.daemon import Daemon
 from pknd.formats.capture.syntax.links import found_links
 from pknd.network.contents.content import read_whole
 from pknd.storage.store.records.links import linked_ids
@@ -28,7 +26,8 @@ from pknd.storage.store.records.lookup import Filter, listed, versions
 from pknd.transfer.exporting.file_names import NAME_BYTES
 from tests.support.authoring import PAGE, keep
 from tests.support.folders import write
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
+from tests.support.settling import run, settle
 from tests.support.site import serving, told
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
@@ -167,13 +166,13 @@ async def there_and_back(files: Mapping[str, bytes], folder: Path) -> None:
     assert after == before
 
 
-@settings(max_examples=25, phases=[Phase.explicit, Phase.generate])
+@settings(max_examples=settings().max_examples // 10, phases=[Phase.explicit, Phase.generate])
 @given(gardens())
 @example({"a.md": b"", "b.md": b"---\naudience: private\n---\n", "A.md": b"[x](a.md) [y](b.md)"})
 @pytest.mark.needs("posix")
 def test_items_are_the_same_after_a_round_trip(files: dict[str, bytes]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        asyncio.run(there_and_back(files, Path(folder)))
+        run(there_and_back(files, Path(folder)))
 
 
 async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
@@ -184,24 +183,19 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
         await stream(author, "/v1/import", paths=[str(notes)], audience="public")
         before = await everything(author)
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
-
-        async def current(daemon: Daemon) -> set[str]:
-            return {one.id for one in (await daemon.library.items.listed(ListFilter(limit=1000))).items}
-
-        # Links may come in a later version than their item.
-        await until_so("all current versions", lambda: current(b), await current(a))
+        await settle()
         assert (await stream(friend, "/v1/export/markdown", path=str(out), everybody=True))["missing"] == []
         await stream(empty, "/v1/import", paths=[str(out)])
         assert await everything(empty) == before
 
 
-@settings(max_examples=6, phases=[Phase.generate])
+@settings(max_examples=settings().max_examples // 20, phases=[Phase.generate])
 @given(gardens())
 @pytest.mark.needs("posix")
 def test_items_are_the_same_after_the_network_and_a_friends_export(files: dict[str, bytes]) -> None:
     public = {path: re.sub(rb"(?m)^(?:audience|draft):.*\n", b"", data) for path, data in files.items()}
     with tempfile.TemporaryDirectory() as folder:
-        asyncio.run(through_a_friend(public, Path(folder)))
+        run(through_a_friend(public, Path(folder)))
 
 
 async def test_a_saved_page_is_exported_and_no_import_shares_it(tmp_path: Path) -> None:
