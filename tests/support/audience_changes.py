@@ -10,7 +10,7 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.daemon import Daemon
-from tests.support.inside import until_so
+from tests.support.settling import settle
 
 PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
 
@@ -26,12 +26,9 @@ async def change_audience(daemon: Daemon, ref: str, audience: str, **more: Any) 
 
 
 async def lists(daemon: Daemon, *expected: str) -> None:
-    async def listed() -> list[str]:
-        return sorted(
-            f"{one.title}:{one.audience}" for one in (await daemon.library.items.listed(ListFilter())).items
-        )
-
-    await until_so("the items", listed, sorted(expected))
+    await settle()
+    items = (await daemon.library.items.listed(ListFilter())).items
+    assert sorted(f"{one.title}:{one.audience}" for one in items) == sorted(expected)
 
 
 async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: str) -> ImportSummary:

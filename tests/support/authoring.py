@@ -14,7 +14,8 @@ from pkn_protocol.control.remarks import Remark
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
+from tests.support.settling import settle
 
 TEXT = "# Rye\n\nFeed it daily.\n\nKeep it warm.\n\nBake at 230 degrees.\n"
 FILLER = "".join(
@@ -40,30 +41,24 @@ async def seen(daemon: Daemon, ref: str) -> ItemDetail:
     return await daemon.library.items.show(ref, fetch=True, timeout_s=20)
 
 
+async def text_of(daemon: Daemon, ref: str) -> str | None:
+    return (await seen(daemon, ref)).text
+
+
 async def reaches(daemon: Daemon, written: Published | Remark) -> None:
-    """Wait until somebody has a version."""
-
-    async def is_here() -> bool:
-        try:
-            return (await seen(daemon, written.id)).text is not None
-        except DomainError:
-            return False
-
-    await until_so("the version", is_here, True)
+    await settle()
+    assert await text_of(daemon, written.id) is not None
 
 
 async def reads(daemon: Daemon, item: str, text: str | None) -> None:
-    async def read() -> str | None:
-        return (await seen(daemon, item)).text
-
-    await until_so("the text", read, text)
+    await settle()
+    assert await text_of(daemon, item) == text
 
 
 async def has_states(daemon: Daemon, item: str, *states: str) -> None:
-    async def read() -> tuple[str, ...]:
-        return tuple(one.suggestion.state for one in (await seen(daemon, item)).comments if one.suggestion)
-
-    await until_so("the suggestions", read, states)
+    await settle()
+    comments = (await seen(daemon, item)).comments
+    assert tuple(one.suggestion.state for one in comments if one.suggestion) == states
 
 
 async def refused(act: Awaitable[object], code: str) -> str:
@@ -80,10 +75,8 @@ async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
 
 
 async def finds(daemon: Daemon, words: str, *titles: str) -> None:
-    async def found() -> list[str]:
-        return sorted(hit.title for hit in await hits(daemon, words))
-
-    await until_so(f"the results for {words}", found, sorted(titles))
+    await settle()
+    assert sorted(hit.title for hit in await hits(daemon, words)) == sorted(titles)
 
 
 async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:

@@ -17,8 +17,9 @@ import aiohttp
 import pytest
 
 from pknd.storage.home import open_home
-from tests.support.harness import Node, running
+from tests.support.harness import running
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
 from tests.support.page import Browser, anna, browser, published
 
 __all__ = ["anna", "browser"]
@@ -227,7 +228,7 @@ async def test_references(
 
 
 def test_a_backup_replaces_no_other_file(tmp_path: Path) -> None:
-    note, bruno = tmp_path / "kale.md", Node("Bruno", tmp_path)
+    note, bruno = tmp_path / "kale.md", InsideNode("Bruno", tmp_path)
     note.write_text("Kale likes frost.")
     with running(bruno):
         assert "is not a backup" in bruno.run("backup", str(note)).stderr

@@ -12,11 +12,12 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
 from pknd.network.contents.content import SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
 from tests.support.page import KEY, Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
 from tests.support.photos import photo
+from tests.support.settling import settle
 
 
 async def submit(browser: Browser, page: str, *files: tuple[str, bytes], **typed: str) -> str:
@@ -105,12 +106,9 @@ async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: P
             )
             await reaches(ben, page)
             assert '"lost.png" is not attached' in (await ben.library.items.edit(page.id, change)).warnings[1]
-
-            async def files() -> object:
-                linked = (await seen(ann, page.id)).linked
-                return [(one.name, (await seen(ann, one.id)).audience) for one in linked]
-
-            await until_so("the picture", files, [("loaf.png", audience)])
+            await settle()
+            [picture] = (await seen(ann, page.id)).linked
+            assert (picture.name, (await seen(ann, picture.id)).audience) == ("loaf.png", audience)
             return page.id
 
         await edited("trusted")

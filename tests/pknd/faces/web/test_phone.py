@@ -27,8 +27,9 @@ from pknd.faces.web.phone.allowed import ALLOWED
 from pknd.faces.web.phone.certificate import keep_certificate
 from pknd.faces.web.server import all_routes
 from pknd.storage.config.settings import parse_value
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, browser_of, published
+from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
 
@@ -96,11 +97,8 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
         (note := tmp_path / "wings.md").write_text("# Wings\n\nThey make lift.")
         (photo := tmp_path / "passport.png").write_bytes(b"not for phones")
         own = (await anna.daemon.library.items.publish(PublishRequest(path=str(note)))).item
-
-        async def items():
-            return len((await anna.daemon.library.items.listed(ListFilter())).items)
-
-        await until_so("Bruno's notes", items, 3)
+        await settle()
+        assert len((await anna.daemon.library.items.listed(ListFilter())).items) == 3
         assert (await phone.send(f"/items/{own}/edit", text="lift ![](passport.png)"))[0] == 200
         assert (await phone.send(f"/items/{own}/comments", text="Indeed"))[0] == 200
 
@@ -124,7 +122,7 @@ async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_p
 
         text = f"![]({photo}) ![[{photo}]] ![]({photo.as_uri()})"
         await phone.send("/write", to="private", text=text, path=str(photo), files_in=str(tmp_path))
-        assert await items() == 4
+        assert len((await anna.daemon.library.items.listed(ListFilter())).items) == 4
 
 
 async def test_a_code_outlasts_previews_and_works_once_for_minutes(anna):
@@ -167,12 +165,9 @@ async def test_pairing_and_certificate_outlast_restarts_and_a_taken_port(tmp_pat
             assert "phones are cut off" in (await computer.get("/"))[1]
     accepted = ssl.create_default_context(cafile=anna.folder / "keys" / "phones.pem")
     anna.offset = 365 * DAY
-
-    async def is_served():
-        return (await anna.daemon.faces.browser.phones.phones()).phones[0].reachable
-
     async with anna.running(), aiohttp.ClientSession(cookie_jar=jar) as session:
-        await until_so("the page", is_served, True)
+        await settle()
+        assert (await anna.daemon.faces.browser.phones.phones()).phones[0].reachable
         answer = await session.get(phone.address, ssl=accepted)
         assert "Hello, Anna" in await answer.text()
 

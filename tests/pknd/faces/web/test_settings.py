@@ -15,8 +15,9 @@ import pytest
 from pknd.storage.backup.program import run_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, published
+from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
 
@@ -69,7 +70,8 @@ async def test_an_export_is_a_zip_file_and_leaves_nothing_behind(anna: Inside, b
     with zipfile.ZipFile(io.BytesIO(await downloaded(browser, "/machine/export"))) as archive:
         [name] = [one for one in archive.namelist() if one.endswith(".md")]
         assert b"Feed it." in archive.read(name)
-    await until("the copy to go", lambda: not list(anna.folder.glob("*/pkn-notes*")))
+    await settle()
+    assert not list(anna.folder.glob("*/pkn-notes*"))
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the stand-in is one for systemd")
@@ -85,7 +87,8 @@ async def test_start_at_login_and_nightly_backups(
     assert len(list((tmp_path / "systemd" / "user").iterdir())) == 1
     (drive := tmp_path / "drive").mkdir()
     await browser.send("/machine/nightly", backup_folder=str(drive))
-    await until("the first backup", lambda: bool(list(drive.glob("pkn*"))))
+    await settle()
+    assert list(drive.glob("pkn*"))
 
 
 async def test_the_bookmarklet_only_fills_in_the_form(browser: Browser) -> None:

@@ -10,10 +10,12 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
-from tests.support.authoring import TEXT, friends, has_states, reads, seen
+from tests.support.authoring import TEXT, friends, has_states, reads, seen, text_of
 from tests.support.folders import write
 from tests.support.inside import until_so
 from tests.support.page import Browser, browser_of
+from tests.support.settling import settle
+from tests.support.titles import listed_titles
 
 
 async def ids(daemon: Daemon, title: str) -> list[str]:
@@ -21,11 +23,9 @@ async def ids(daemon: Daemon, title: str) -> list[str]:
 
 
 async def arrived(daemon: Daemon, title: str) -> str:
-    async def count() -> int:
-        return len(await ids(daemon, title))
-
-    await until_so(title, count, 1)
-    return (await ids(daemon, title))[0]
+    await settle()
+    [item] = await ids(daemon, title)
+    return item
 
 
 async def words(browser: Browser, address: str) -> str:
@@ -60,11 +60,9 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
         told = (await ben.library.news.news(limit=9, bundled=False)).lines
         assert [one.remark for one in told if one.item.item == note] == ["accepted"]
 
-        async def status_of_editor() -> int:
-            return (await bens.get(f"/items/{page}/edit"))[0]
-
         await ann.social.circles.remove("team", CircleRequest(("Ben",)))
-        await until_so("the refusal", status_of_editor, 403)
+        await settle()
+        assert (await bens.get(f"/items/{page}/edit"))[0] == 403
 
 
 async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> None:
@@ -75,22 +73,19 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
             pass
         await anns.send("/folders", do="follow", path=str(folder), to="team", kind="page")
         write(folder, {"new.md": "# New"})
+        await until_so("the new file", lambda: listed_titles(ann), {"Rye", "New"})
         assert (await seen(ben, await arrived(ben, "New"))).kind == "page"
         page, text = await arrived(ben, "Rye"), TEXT
-
-        async def kind() -> str:
-            return (await seen(ben, page)).kind
-
-        await until_so("the page", kind, "page")
+        assert (await seen(ben, page)).kind == "page"
         for turn in (1, 2):
             text = text.replace("Bake", "Bake well")
             await bens.send(f"/items/{page}/edit", title="Rye", text=text)
             await reads(ann, page, text)
             write(folder, {"rye.md": TEXT.replace("daily", "daily" + "!" * turn)})
             text = text.replace("daily", "daily!")
-            await reads(ben, page, text)
+            await until_so("the changed file", lambda: text_of(ben, page), text)
         write(folder, {"rye.md": TEXT.replace("Bake", "Fry")})
-        await reads(ben, page, TEXT.replace("Bake", "Fry"))
+        await until_so("the changed file", lambda: text_of(ben, page), TEXT.replace("Bake", "Fry"))
         _, choice = await bens.send(f"/items/{page}/merge")
         assert "Fry at 230" in choice and "Bake well well at 230" in choice
 
@@ -106,7 +101,7 @@ async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle
         [confirmed] = re.findall(r'name="plan" value="(\w+)"', plan)
         await anns.send(address, to="team", kind=kind, plan=confirmed)
         shared = await arrived(ann, "Plan")
-        await until_so("the page", lambda: ids(ben, "Plan"), [shared])
+        assert await ids(ben, "Plan") == [shared]
         await reads(ben, shared, "Soon.")
         assert (await bens.get(f"/items/{shared}/edit"))[0] == 200
 
@@ -132,15 +127,9 @@ async def test_the_inbox_and_results_quote_links_by_their_words(tmp_path: Path) 
         note = await arrived(ben, "Rye")
         said = f"See [[Rye]], [[Rye|the bread]] and [this](pkn:{note}), not `[[code]]`"
         await bens.send(f"/items/{note}/comments", text=said)
-
-        async def is_quoted() -> bool:
-            return "See Rye, the bread and this, not [[code]]" in (await anns.get("/inbox"))[1]
-
-        async def is_found() -> bool:
-            return "See Rye, the bread and this" in await words(anns, "/search?q=bread&only=here")
-
-        await until_so("the quotation", is_quoted, True)
-        await until_so("the comment's words", is_found, True)
+        await settle()
+        assert "See Rye, the bread and this, not [[code]]" in (await anns.get("/inbox"))[1]
+        assert "See Rye, the bread and this" in await words(anns, "/search?q=bread&only=here")
 
 
 async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: Path) -> None:

@@ -17,7 +17,6 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import did_key, parse_cid, short_id
 from pknd.daemon import Daemon
@@ -29,7 +28,7 @@ from pknd.storage.home import open_home
 from pknd.storage.store.records.lookup import get
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists, write
 from tests.support.authoring import friends, reaches, refused, seen
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.page import Browser, anna, browser
 from tests.support.people import Person
@@ -49,16 +48,6 @@ async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
 def records_of(daemon: Daemon) -> bytes:
     rows = daemon.storage.env.store.read_now(lambda db: db.execute("SELECT block FROM record").fetchall())
     return b"".join(block for (block,) in rows)
-
-
-async def catches_up(reader: Daemon, writer: Daemon) -> None:
-    """Wait for the current versions of all shared items. A link may come in a later version than its item."""
-
-    async def shared(daemon: Daemon) -> set[str]:
-        listed = await daemon.library.items.listed(ListFilter())
-        return {one.id for one in listed.items if one.audience != "private"}
-
-    await until_so("the current versions", partial(shared, reader), await shared(writer))
 
 
 async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> None:
@@ -119,7 +108,6 @@ async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: P
     assert set((await seen(ben, one.id)).targets) == {"own.svg", "both.svg"}
     await change_audience(ann, "Two", "trusted")
     await lists(ben, "One:trusted", "Two:trusted", "own.svg:trusted", "both.svg:trusted")
-    await catches_up(ben, ann)
     assert "two.md" in (await seen(ben, one.id)).targets
     await change_audience(ann, "One", "private")
     await lists(ben, "Two:trusted", "both.svg:trusted")
@@ -133,11 +121,9 @@ async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
     ann, ben = pair
     await imported(ann, tmp_path / "book", "trusted", a_md="# A\n\n[b](b.md)", b_md="# B\n\n[a](a.md)")
     await lists(ben, "A:trusted", "B:trusted")
-    await catches_up(ben, ann)
     old = await seen(ben, "A")
     assert [one.moves for one in (await imported(ann, tmp_path / "book", "public")).left] == [True, True]
     await lists(ben, "A:public", "B:public")
-    await catches_up(ben, ann)
     assert (await seen(ben, old.id)).targets == {"b.md": (await seen(ben, "B")).item}
     [plan] = [
         one async for one in ann.library.items.retract_all(RetractRequest(last_import=True, dry_run=True))
@@ -146,7 +132,6 @@ async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
     named = RetractRequest(tuple(one.id for one in plan.items))
     assert [one async for one in ann.library.items.retract_all(named)]
     await lists(ben, "A:trusted", "B:trusted")
-    await catches_up(ben, ann)
     assert (await seen(ben, old.id)).targets == old.targets
 
 
@@ -178,7 +163,6 @@ async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path)
         note = await write(ann, "# Tip\n\n[[Budget]] @Ben", "qqred", folder="qqclients")
         page = await write(ann, "# Rules\n\nOne.", "qqred", kind=Kind.PAGE)
         await reaches(ben, page)
-        await until("the circle", lambda: bool(ben.social.people.view.circles))
         await reaches(ann, await ben.library.items.edit(page.id, EditRequest(text="# Rules\n\nTwo.")))
         await change_audience(ann, note.id, "qqblue", kind=Kind.PAGE)
         await change_audience(ann, page.id, "qqblue")

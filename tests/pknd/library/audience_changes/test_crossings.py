@@ -9,10 +9,11 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists, write
-from tests.support.authoring import friends, reaches, reads, refused, seen
+from tests.support.authoring import friends, reaches, refused, seen, text_of
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside, until_so
 from tests.support.machines import another_machine, join, meet
+from tests.support.settling import settle
 
 
 async def test_links_and_files_outlast_a_wrong_clock_and_a_restore(tmp_path: Path) -> None:
@@ -68,13 +69,12 @@ async def test_a_removed_member_gets_no_later_page_and_takes_none_away(tmp_path:
         draft = await write(ann, "# Draft", "private")
         index = await write(ann, "# Index\n\n![[Draft]] [[His]]", "team", kind=Kind.PAGE)
         await reaches(ben, index)
-        await until("the circle", lambda: bool(ben.social.people.view.circles))
         await reaches(ann, his := await write(ben, "# His", "team"))
         await ann.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
-        await until("the removal", lambda: not ben.social.people.view.circles)
+        await settle()
+        assert not ben.social.people.view.circles
         shared = await change_audience(ann, draft.id, "team")
         await reaches(ann, await change_audience(ben, his.id, "trusted"))
-        await reaches(ben, await write(ann, "# Last", "trusted"))
         assert list((await seen(ann, index.id)).targets.values()) == [shared.item, his.item]
         await refused(seen(ben, draft.id), "no-such-item")
 
@@ -94,8 +94,9 @@ async def test_a_followed_file_goes_on_with_its_picture_and_earlier_edits(tmp_pa
         await until_so("the picture", picture, [len(PICTURE) + 2])
         for word in ("Changed", "Again"):
             (notes / "one.md").write_text(text.replace("Last", word), "utf-8")
-            await reads(ben, one.item, text.replace("First", "Edited").replace("Last", word))
+            edited = text.replace("First", "Edited").replace("Last", word)
+            await until_so("the changed file", lambda: text_of(ben, one.item), edited)
         await change_audience(ann, "One", "private")
         (notes / "one.md").write_text(text, "utf-8", newline="\n")
-        await reads(ann, one.item, text)
+        await until_so("the changed file", lambda: text_of(ann, one.item), text)
         await lists(ben)

@@ -33,7 +33,6 @@ async def test_the_private_item_comes_back_once_although_its_key_is_newer_than_t
             await settle()
         go_back(anna)
         async with anna.running() as ann:
-            await settle()
             for machine in (ann, other):
                 await lists(machine, "Plan:private")
                 assert (

@@ -16,8 +16,9 @@ from pkn_protocol.records.model import Item, Unknown
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.disk import files_with
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
+from tests.support.settling import settle
 from tests.support.sharing import rows
 
 
@@ -28,11 +29,9 @@ async def befriend(one: Daemon, other: Daemon) -> None:
 
 
 async def holds(daemon: Daemon, item: str, *, versions: int, comments: int = 0) -> None:
-    async def counted() -> tuple[int, int]:
-        detail = await seen(daemon, item)
-        return detail.versions, sum(one.reply_to is None for one in detail.comments)
-
-    await until_so("versions and comments", counted, (versions, comments))
+    await settle()
+    detail = await seen(daemon, item)
+    assert (detail.versions, sum(one.reply_to is None for one in detail.comments)) == (versions, comments)
 
 
 async def own_text(daemon: Daemon, item: str) -> str:
@@ -110,7 +109,8 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
             await befriend(ann, cy.daemon)
             await befriend(ben, cy.daemon)
             about = "SELECT id FROM record WHERE item = ?"
-            await until("both claims", lambda: all(len(rows(one, about, item)) == 4 for one in (laptop, cy)))
+            await settle()
+            assert [len(rows(one, about, item)) for one in (laptop, cy)] == [4, 4]
             assert (await seen(laptop.daemon, first.id)).heads == (last.id,)
             assert last.id in (await seen(cy.daemon, first.id)).heads
             await cy.daemon.social.people.block(did_key(ben.social.people.view.me))

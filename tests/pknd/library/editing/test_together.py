@@ -19,8 +19,8 @@ from pknd.library.editing.filing import file_items
 from pknd.library.remarks.verdicts import YEAR_MS
 from tests.support.authoring import TEXT, finds, friends, has_states, reaches, reads, refused, seen
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside, until_so
-from tests.support.machines import another_machine, befriend, join, meet, until_same_state
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, befriend, have_same_state, join, meet
 from tests.support.titles import listed_titles
 
 HOT, WEEKLY = TEXT.replace("230", "240"), TEXT.replace("daily", "weekly")
@@ -96,8 +96,8 @@ async def test_one_machine_of_the_author_takes_in_a_friends_edits(tmp_path: Path
             page = await ann.daemon.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE))
             async with laptop.running():
                 await meet(laptop, ann)
-                await until_same_state(ann, laptop)
                 await reaches(laptop.daemon, page)
+                assert have_same_state(ann, laptop)
             await reaches(ben.daemon, page)
         edit = ben.daemon.library.items.edit
         assert "once the machine of Ann" in (await edit(page.id, EditRequest(text=HOT))).warnings[0]
@@ -203,7 +203,7 @@ async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_p
         text = f"{TEXT}\n[a](pkn:{file.item}) [b](pkn:{file.item}) ![](pkn:{diary.id})\n"
         sent = await items.edit(note.id, EditRequest(text=text, suggest=True))
         await has_states(ann, note.id, "open")
-        await until_so("the file", lambda: listed_titles(ann), {"Rye", "plan.bin"})
+        assert await listed_titles(ann) == {"Rye", "plan.bin"}
         await finds(ann, "plan", "plan.bin")
         published = (await accept(ann, sent)).published
         assert published is not None and "you do not have" in published.warnings[0]

@@ -15,11 +15,13 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reach.hashes import TICKET_PREFIX, handle_proof, sought_hash
 from pkn_protocol.records.ids import did_key
+from pknd.network.channel.limits import Limits
 from pknd.network.channel.link import Link
 from pknd.network.channel.peer_link import LinkClosed
 from pknd.network.reach.introducer import PAIR_BURST, PAIR_RATE
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.party import LOOPBACK, Party
+from tests.support.settling import settle
 
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 HANDLE = b"h" * 16
@@ -46,11 +48,9 @@ class Visitor(Party):
         await self.link.send(m.Seek(hashes, hashes if as_guests else (), (HANDLE,) if as_guests else ()))
 
     async def sees(self, *others: Party) -> None:
-        def last() -> set[bytes] | None:
-            told = [one for one in self.heard.messages if isinstance(one, m.Present)]
-            return {contact.device for contact in told[-1].contacts} if told else None
-
-        await until("the list of those present", lambda: last() == {other.device for other in others})
+        await settle()
+        *_, last = (one for one in self.heard.messages if isinstance(one, m.Present))
+        assert {contact.device for contact in last.contacts} == {other.device for other in others}
 
     async def ask(self, request: m.Message) -> m.Arranged:
         reply = await self.link.request(request, timeout_s=30)
@@ -147,7 +147,8 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
     assert await is_closed(await scene.show(first))
     scene.hugo.daemon.network.channel.tickets.seconds = 0.01
     late, _ = await scene.tickets()
-    await until("the ticket to expire", lambda: scene.hugo.daemon.network.directory.reachability().pipes == 1)
+    await settle()
+    assert scene.hugo.daemon.network.directory.reachability().pipes == 1
     assert await is_closed(await scene.show(late))
     assert await carries(other, one)
 
@@ -155,9 +156,10 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
 async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(scene: Scene) -> None:
     halves = [await scene.show(bytes(16)) for _ in range(8)]
     assert await carries(*await scene.pipe())
-    began, cpu = time.monotonic(), time.thread_time()
-    assert all([await is_closed(half) for half in halves])
-    assert time.thread_time() - cpu < max(1, (time.monotonic() - began) / 4)
+    cpu = time.thread_time()
+    await settle(seconds=Limits().handshake_seconds)
+    assert all(reader.at_eof() or reader.exception() for reader, _ in halves)
+    assert time.thread_time() - cpu < 1
 
 
 async def test_a_thousand_requests_cost_their_sender_the_connection(scene: Scene) -> None:

@@ -7,8 +7,8 @@ import threading
 from pathlib import Path
 
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
-from tests.support.machines import befriend, until_read, write
-from tests.support.sharing import until_state_is_kept
+from tests.support.machines import befriend, readable, write
+from tests.support.settling import settle
 
 
 async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_disk(tmp_path: Path) -> None:
@@ -21,11 +21,9 @@ async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_dis
             async with ann.running():
                 await befriend(ben, ann)
                 await write(ann, "First", "public")
-                await until_read(ben, "First")
-                # No other record of Ann's may be taken for the note below.
-                await until_state_is_kept(ann, ben)
+                await settle()
+                assert readable(ben) == {"First"}
                 sync.received.add(lambda taken, _: heard.extend(one.kind for one in taken.added))
-                await until("Ben to rest", lambda: not sync._keeping)
                 busy = asyncio.create_task(ben.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
                 await write(ann, "Last", "public")
                 await until("the note to wait for Ben's disk", lambda: bool(sync._keeping))
@@ -33,4 +31,5 @@ async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_dis
         finally:
             disk_is_free.set()
         await busy
-        await until("Ben to hear of it", lambda: "note" in heard)
+        await settle()
+        assert "note" in heard

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.codec import sign_record
@@ -14,8 +16,8 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.daemon import Daemon
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from tests.support.inside import Inside, until
-
-RECORDS = 4000
+from tests.support.links import in_step
+from tests.support.settling import settle
 
 
 async def fill(one: Inside, count: int) -> None:
@@ -44,11 +46,15 @@ async def trust_each_other(a: Daemon, b: Daemon) -> None:
     await b.social.people.trust(did_key(a.social.people.view.me), petname="A")
 
 
-async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(tmp_path: Path) -> None:
+# More than four fetches at once bring, and more than one write stores.
+@pytest.mark.parametrize("records", [1100, pytest.param(4000, marks=pytest.mark.long)])
+async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(
+    tmp_path: Path, records: int
+) -> None:
     old, new = Inside("Old", tmp_path), Inside("New", tmp_path)
     async with old.running() as a, new.running() as b:
         await trust_each_other(a, b)
-        await fill(old, RECORDS)
+        await fill(old, records)
         seen: list[tuple[int, int]] = []
         answered_at = 0
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
@@ -67,12 +73,13 @@ async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(tmp
 
         def finished() -> bool:
             look()
-            return count(new) == RECORDS
+            return count(new) == records
 
         await until("all of them", finished)
-        assert max(known for _, known in seen) >= RECORDS
+        assert max(known for _, known in seen) >= records
         assert [come for come, _ in seen] == sorted(come for come, _ in seen)
-        await until("the end of fetching", lambda: b.network.sync.progress().known == 0)
+        await settle()
+        assert b.network.sync.progress().known == 0
         status = a.network.sync.peers(), b.network.sync.peers()
         assert all(len(peers) == 1 for peers in status)
 
@@ -82,11 +89,10 @@ async def test_what_is_published_reaches_the_other_at_once_and_then_both_are_in_
     async with one.running() as a, other.running() as b:
         await trust_each_other(a, b)
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
-        await until("two peers", lambda: len(a.network.sync.peers()) == len(b.network.sync.peers()) == 1)
-        [peer] = b.network.sync.peers().values()
-        await peer.in_step.wait()
+        await in_step(b, peers=1)
         for number in range(5):
             await a.library.items.publish(
                 PublishRequest(text=f"# Number {number}\n\ntext", audience="public")
             )
-        await until("all of them", lambda: count(other) == 5)
+        await in_step(a, peers=1)
+        assert count(other) == 5

@@ -18,8 +18,9 @@ from pkn_protocol.sync.wants import PairKey
 from pknd.daemon import Daemon
 from pknd.network.channel.link import Link
 from pknd.network.sync.store_reads import PassedOn
-from tests.support.inside import DEADLINE_SECONDS, Inside, until
+from tests.support.inside import Inside
 from tests.support.party import Party, key_of
+from tests.support.settling import settle
 
 
 class Peer(Party):
@@ -50,11 +51,9 @@ async def met(tmp_path: Path) -> AsyncIterator[tuple[Inside, Daemon, Peer, Link]
         await peer.start()
         try:
             link = await peer.network.dial("127.0.0.1", ann.network.channel.port, expected=None)
-            await until("the daemon's want", lambda: bool(peer.said(m.Want)))
-            await until("the device", lambda: peer.device in ann.network.sync.peers())
-            await until(
-                "who it is", lambda: bool(held(inside, "device") - {b""}) and len(held(inside, "device")) == 2
-            )
+            await settle()
+            assert peer.said(m.Want) and peer.device in ann.network.sync.peers()
+            assert len(held(inside, "device")) == 2
             await ann.social.people.trust(did_key(peer.author), petname="mallory")
             yield inside, ann, peer, link
         finally:
@@ -75,7 +74,7 @@ async def test_a_bad_record_ends_the_connection_and_the_good_ones_beside_it_are_
         forged[-1] ^= 1
         blocks = [record.block for record in good]
         await link.send(peer.push(link, *blocks[:3], bytes(forged), b"no record at all", *blocks[3:]))
-        await until("the end", lambda: link.ended is not None)
+        await settle()
         assert link.ended is not None
         assert (link.ended.code, link.ended.by_peer) == (CloseCode.BAD_RECORD, True)
         assert held(inside, "note") == {record.id for record in good}
@@ -98,12 +97,9 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
 
         peer.on_message = same
         await link.send(peer.push(link, *(note.block for note in notes)))
-
-        def refused() -> set[Cid]:
-            return {cid for message in peer.said(m.Refused) for cid in getattr(message, "ids", ())}
-
-        await until("all to be refused", lambda: len(refused()) == len(notes))
-        assert refused() == {note.id for note in notes}
+        await settle()
+        refused = {cid for message in peer.said(m.Refused) for cid in getattr(message, "ids", ())}
+        assert refused == {note.id for note in notes}
         assert len(answered) < 10
         assert link.ended is None
         assert not held(inside, "note")
@@ -118,7 +114,8 @@ async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) ->
             await link.send(m.Refused(ids, "no"))
         await link.send(m.Refused(tuple(map(Cid, held(inside, "device"))), "no"))
         await ann.library.items.publish(PublishRequest(text="# Still here\n\ntext", audience="public"))
-        await until("a push", lambda: link.ended is not None or bool(peer.said(m.Push)))
+        await settle()
+        assert peer.said(m.Push)
         assert link.ended is None
 
 
@@ -147,6 +144,6 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
         note = await b.library.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
         await a.social.people.trust(did_key(b.social.people.view.me), petname=None)
         await a.network.channel.dial("127.0.0.1", b.network.channel.port, expected=None)
-        async with asyncio.timeout(DEADLINE_SECONDS):
-            await cut_off.wait()
-        await until("the note", lambda: parse_cid(note.id) in held(ann, "note"))
+        await settle()
+        assert cut_off.is_set()
+        assert parse_cid(note.id) in held(ann, "note")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
-import time
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import count
@@ -24,6 +23,7 @@ from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
+from tests.support.settling import settle
 
 BUSY_DAY = 20
 """Records of the last day, after which a change waits for three minutes."""
@@ -32,7 +32,7 @@ BUSY_DAY = 20
 async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) -> None:
     keys, _ = open_keys(tmp_path / "keys", random_bytes=os.urandom)
     store = Store.open(tmp_path)
-    env = Environment(tmp_path, store, keys, lambda: NOW, time.monotonic, os.urandom)
+    env = Environment(tmp_path, store, keys, lambda: NOW, asyncio.get_running_loop().time, os.urandom)
     written: asyncio.Queue[Sequence[Record]] = asyncio.Queue()
     writer = RecoveryWriter(env, written.put_nowait)
 
@@ -50,12 +50,12 @@ async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) 
     try:
         await store.write(lambda db: opinion(db, BUSY_DAY))
         store.changes.tell(Topic.PEOPLE)
-        await asyncio.wait({running}, timeout=1.5)
+        await settle()
         assert written.empty()
         epoch, _ = await store.write(lambda db: current_epoch(db, env, TRUSTED, ()))
         store.changes.tell(Topic.PEOPLE)
-        async with asyncio.timeout(20):
-            [record] = await written.get()
+        await settle()
+        [record] = written.get_nowait()
     finally:
         running.cancel()
         await store.close()

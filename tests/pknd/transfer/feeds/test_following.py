@@ -27,7 +27,8 @@ from pknd.storage.store.changes import Topic
 from tests.support.authoring import finds, friends, reaches, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
+from tests.support.settling import settle
 from tests.support.sharing import keep_up
 from tests.support.site import Site, redirect, serving, told
 
@@ -132,11 +133,8 @@ async def test_entries_expire_unless_somebody_wants_them(
         before = await entries_of(daemon)
         await daemon.library.remarks.tag(before["Entry 1"].item, TagRequest(add=("keep",)))
         ann.env.store.changes.tell(Topic.FEEDS)
-
-        async def expires() -> int | None:
-            return (await daemon.library.items.show(before["Entry 1"].item, fetch=False, timeout_s=1)).expires
-
-        await until_so("the entry to stay", expires, None)
+        await settle()
+        assert (await seen(daemon, before["Entry 1"].item)).expires is None
         await keep_up(ann, 31)
         assert (await entries_of(daemon)).keys() == before.keys()
         ann.offset = 80 * DAY_MS
@@ -189,11 +187,8 @@ async def test_lists_of_feeds_go_in_and_out(tmp_path: Path, site: Site) -> None:
     async with ann.running() as daemon:
         added = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))
         assert (len(added.added), added.refused) == (2, ("ftp://a",))
-
-        async def titles() -> list[str]:
-            return [one.title for one in (await daemon.transfer.feeds.feeds()).feeds]
-
-        await until_so("the feeds", titles, ["A", "B"])
+        await settle()
+        assert [one.title for one in (await daemon.transfer.feeds.feeds()).feeds] == ["A", "B"]
         assert (await entries_of(daemon))["Entry 1"].tags == ("Sea-birds",)
         path.write_text((await daemon.transfer.feeds.exported()).opml)
         again = await daemon.transfer.feeds.add(AddFeedRequest(path=str(path)))

@@ -21,6 +21,7 @@ from pknd.transfer.folders.attachments import shown_by_waiting
 from pknd.transfer.importing.survey import Survey
 from tests.support.folders import KALE, write
 from tests.support.inside import Inside, until_so
+from tests.support.settling import settle
 
 REST = 0.3
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
@@ -71,12 +72,8 @@ class Garden:
         write(self.folder, {"last.md": f"# Last {os.urandom(4).hex()}\n"})
         title = (self.folder / "last.md").read_text()[2:].strip()
         await until_so("the last file", partial(self.has, title), True)
-
-        async def waiting() -> int:
-            return (await self.state()).waiting
-
-        # A file that changed while it waited may go out a moment after a newer one.
-        await until_so("the files before it", waiting, 0)
+        await settle()
+        assert (await self.state()).waiting == 0
         (self.folder / "last.md").unlink()
 
 
@@ -127,7 +124,8 @@ async def test_a_folder_that_is_away_changes_nothing_and_goes_on_when_it_is_back
             found = await garden.state()
             return found.state, len(found.gone)
 
-        await until_so("the watch", state, ("watched", 0))
+        await settle()
+        assert await state() == ("watched", 0)
         garden.folder.rename(tmp_path / "drive")
         # The mount point of a drive that is away is empty.
         garden.folder.mkdir()
@@ -145,8 +143,9 @@ async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> Non
         pass
     write(garden.folder, {"leek.md": LEEK + "More.\n", "new.md": "# New\n"})
     async with garden.one.running():
-        await garden.becomes("Leek", "Kale", "New")
-        await until_so("the changed file", partial(garden.versions, "Leek"), 2)
+        await settle()
+        assert await garden.titles() == ["Kale", "Leek", "New"]
+        assert await garden.versions("Leek") == 2
         assert await garden.versions("Kale") == 1
         was = await garden.one.daemon.transfer.folders.unfollow(str(garden.folder))
         assert was.files == 3

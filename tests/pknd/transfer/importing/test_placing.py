@@ -13,9 +13,10 @@ from pkn_protocol.control.work import ImportRequest
 from tests.support.audience_changes import PICTURE
 from tests.support.authoring import finds, friends, reads, seen
 from tests.support.folders import imported, write
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import another_machine, befriend, join, meet, until_read
+from tests.support.inside import Inside, until_so
+from tests.support.machines import another_machine, befriend, join, meet, readable
 from tests.support.page import anna
+from tests.support.settling import settle
 
 __all__ = ["anna"]
 
@@ -101,8 +102,9 @@ async def test_a_second_machine_goes_on_with_the_tree_and_with_a_refusal(anna, t
     await join(laptop, anna)
     async with laptop.running():
         await meet(laptop, anna)
-        await until_so("the tree", lambda: folders(laptop.daemon), tree)
-        await until_read(laptop, *tree)
+        await settle()
+        assert await folders(laptop.daemon) == tree
+        assert readable(laptop) == set(tree)
         await imported(laptop, write(tmp_path / "copy/book", FILES | {"hr/pay.md": "# Pay"}))
         await imported(laptop, write(tmp_path / "copy/deals", deals | {"acme/bill.md": "# Bill"}))
         assert await folders(laptop.daemon) == tree | {"Pay": "/a/hr", "Bill": "/"}
@@ -114,15 +116,18 @@ async def test_a_removed_member_moves_nothing(anna, tmp_path):
         await befriend(anna, member)
         await ann.social.circles.new("team", CircleRequest(("Ben",)))
         await imported(anna, write(tmp_path / "book", FILES), audience="team", pages=True)
-        await until_read(member, *TREE)
-        await until("the circle", lambda: bool(ben.library.collections.circle_names()))
+        await settle()
+        assert readable(member) == set(TREE)
         await done(ben.library.collections.move(MoveRequest("x", "Tax")))
-        await until_so("the move", lambda: folders(ann, "team"), TREE | {"Tax": "/x"})
+        await settle()
+        assert await folders(ann, "team") == TREE | {"Tax": "/x"}
         item = (await seen(ben, "Leave")).item
         await ann.social.circles.remove("team", CircleRequest(("Ben",)))
-        await until("the removal", lambda: not ben.library.collections.circle_names())
+        await settle()
+        assert not ben.library.collections.circle_names()
         assert await ben.library.collections.branch_of(item, limit=1) is not None
         assert (await done(ben.library.collections.move(MoveRequest("y", item)))).moved == 0
+        await settle()
         assert await folders(ann, "team") == TREE | {"Tax": "/x"}
 
 
@@ -181,15 +186,15 @@ async def test_members_share_one_tree(tmp_path):
         await done(ann.transfer.work.import_paths(ImportRequest((str(book),), "team", pages=True)))
         await ann.library.items.publish(PublishRequest(text="# Diary", audience="team", folder="hr"))
         await finds(ben, "diary", "Diary")
-        await until("the circle", lambda: bool(ben.library.collections.circle_names()))
-        await until_so("the tree", lambda: folders(ben, "team"), TREE | {"Diary": "/hr"})
+        assert await folders(ben, "team") == TREE | {"Diary": "/hr"}
         plan = await done(ben.transfer.work.import_paths(ImportRequest((str(book),), "team", dry_run=True)))
         assert [one.note for one in plan.doubled] == ["Ann"] * 3
 
         moved = await done(ben.library.collections.move(MoveRequest("x", folder="hr", circle="team")))
         assert [one.title for one in moved.left] == ["Diary"]
         after = {"Welcome": "/", "Leave": "/x", "Tax": "/x/us", "Diary": "/hr"}
-        await until_so("the move", lambda: folders(ann, "team"), after)
+        await settle()
+        assert await folders(ann, "team") == after
         for reader in (ann, ben):
             assert (await seen(reader, "Leave")).text == FILES["hr/leave.md"]
         write(book, {"hr/leave.md": "# Leave\n\nForty days."})
