@@ -22,6 +22,7 @@ from pkn_cli.client import ControlClient, path_of
 from pkn_protocol.control import items, news, people, status
 from pkn_protocol.control.routes import Route, Stream, all_routes
 from tests.support.inside import Inside
+from tests.support.sizes import sizes
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 OPENAPI = json.loads((DOCS / "openapi.json").read_text("utf-8"))
@@ -124,7 +125,7 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
     assert sum([await asyncio.to_thread(ask, route) for route in routes]) > len(routes) / 2
 
 
-@pytest.mark.parametrize("step", [10, pytest.param(1, marks=pytest.mark.long)])
+@sizes("step", 10, 1)
 def test_the_document_is_valid_openapi(step: int) -> None:
     """One generator writes all paths and schemas, so the quick run checks a sample of them."""
     paths, schemas = list(OPENAPI["paths"].items()), list(OPENAPI["components"]["schemas"].items())

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.reconciliation.sums import record_period
@@ -45,6 +45,7 @@ from pknd.storage.store.social.people import devices_of, set_opinion
 from tests.support.empty_store import new_database
 from tests.support.homes import undo_migration
 from tests.support.people import NOW, Person
+from tests.support.sizes import examples
 
 ANNA, BRUNO, CHIARA = (Person(name) for name in ("Anna", "Bruno", "Chiara"))
 READERS = {person.author: person for person in (BRUNO, CHIARA)}
@@ -144,7 +145,7 @@ def histories(draw: st.DrawFn) -> list[Record]:
     return records
 
 
-@settings(max_examples=settings().max_examples // 3)
+@examples(20, 80)
 @given(histories(), st.randoms(use_true_random=False))
 def test_all_readers_have_the_same_remarks_in_any_order(history: list[Record], random: Any) -> None:
     shuffled = list(history)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.codec import sign_record
@@ -18,6 +16,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from tests.support.inside import Inside, until
 from tests.support.links import in_step
 from tests.support.settling import settle
+from tests.support.sizes import sizes
 
 
 async def fill(one: Inside, count: int) -> None:
@@ -47,7 +46,7 @@ async def trust_each_other(a: Daemon, b: Daemon) -> None:
 
 
 # More than four fetches at once bring, and more than one write stores.
-@pytest.mark.parametrize("records", [1100, pytest.param(4000, marks=pytest.mark.long)])
+@sizes("records", 1100, 4000)
 async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(
     tmp_path: Path, records: int
 ) -> None:

@@ -29,6 +29,7 @@ from tests.support.folders import write
 from tests.support.inside import Inside
 from tests.support.settling import run, settle
 from tests.support.site import serving, told
+from tests.support.sizes import examples
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
 NAMES = [
@@ -166,7 +167,7 @@ async def there_and_back(files: Mapping[str, bytes], folder: Path) -> None:
     assert after == before
 
 
-@settings(max_examples=settings().max_examples // 10, phases=[Phase.explicit, Phase.generate])
+@settings(examples(6, 25), phases=[Phase.explicit, Phase.generate])
 @given(gardens())
 @example({"a.md": b"", "b.md": b"---\naudience: private\n---\n", "A.md": b"[x](a.md) [y](b.md)"})
 @pytest.mark.needs("posix")
@@ -189,7 +190,7 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
         assert await everything(empty) == before
 
 
-@settings(max_examples=settings().max_examples // 20, phases=[Phase.generate])
+@settings(examples(3, 6), phases=[Phase.generate])
 @given(gardens())
 @pytest.mark.needs("posix")
 def test_items_are_the_same_after_the_network_and_a_friends_export(files: dict[str, bytes]) -> None:
