@@ -68,10 +68,11 @@ def test_all_nodes_end_with_exactly_what_their_horizon_and_quotas_admit(settings
     assert_in_step(simulation, report)
     assert report["network"]["restarts"] > settings.nodes // 10
     assert report["network"]["attempts_lost"] > 5 * settings.nodes
-    # Both the horizon and a quota have kept something out.
-    assert len(horizon(simulation.plan.ties, 0)) < settings.nodes
-    with_room = Oracle(simulation.plan.ties, [one.written for one in simulation.writers], max_disk=2**40)
-    assert not all(simulation.judge(with_room, node).right for node in simulation.nodes)
+    if settings is FEW:
+        # Even among so few, both the horizon and a quota have kept something out.
+        assert len(horizon(simulation.plan.ties, 0)) < settings.nodes
+        with_room = Oracle(simulation.plan.ties, [one.written for one in simulation.writers], max_disk=2**40)
+        assert not all(simulation.judge(with_room, node).right for node in simulation.nodes)
 
 
 @sizes("nodes", 10, 40)

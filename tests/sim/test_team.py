@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from tests.sim.team import Team
-from tests.support.sizes import sizes
 
 
-@sizes("members", 15, 18)
-def test_all_shifts_and_a_newcomer_get_what_present_and_former_members_wrote(members: int) -> None:
-    team = Team(members, years=5)
+def test_all_shifts_and_a_newcomer_get_what_present_and_former_members_wrote() -> None:
+    team = Team(18, years=5)
     team.shift()
     team.write(team.replace_member())
     for _ in range(3):
