@@ -15,8 +15,9 @@ unexport PYTHONDONTWRITEBYTECODE
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
 # These hold a promised time, or race a transfer.
 ALONE := $(addprefix tests/e2e/,test_people.py test_twenty_hosts.py test_film.py)
-# These are about how a daemon starts, which a fork cuts short.
+# These are about how a process starts, which a fork cuts short.
 STARTS := $(addprefix tests/e2e/test_,$(addsuffix .py,denied joining_devices kills older_homes recovery refusals repair))
+STARTS += tests/cli/test_terminal.py
 
 .PHONY: bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
 

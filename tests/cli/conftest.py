@@ -9,16 +9,17 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import pytest
 from click.testing import CliRunner, Result
 
 from pkn_cli.root import pkn
 from tests.cli.daemon import FakeDaemon
+from tests.support.forking import ForkedProcess, Forks
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 Run = Callable[..., Result]
@@ -65,6 +66,21 @@ def ask(run: Run) -> Callable[..., Any]:
     return call
 
 
+def _start_on(
+    terminal: IO[bytes], words: Sequence[str], environment: Mapping[str, str]
+) -> ForkedProcess | subprocess.Popen[bytes]:
+    if Forks.current is not None:
+        return Forks.current.on_terminal(words, environment, terminal)
+    return subprocess.Popen(
+        [sys.executable, "-m", "pkn_cli", *words],
+        stdin=terminal,
+        stdout=terminal,
+        stderr=terminal,
+        env=environment,
+        start_new_session=True,
+    )
+
+
 @pytest.fixture
 def on_terminal(home: Path) -> Terminal:
     """`on_terminal("trust", "ada", typed="y\\n")`: a process on a terminal of its own; status and output."""
@@ -72,15 +88,8 @@ def on_terminal(home: Path) -> Terminal:
     def call(*arguments: str, typed: str = "", **environment: str) -> tuple[int, str]:
         master, slave = pty.openpty()
         usual = {"PKN_HOME": str(home), "TERM": "xterm", "PAGER": "cat", "NO_COLOR": ""}
-        process = subprocess.Popen(
-            [sys.executable, "-m", "pkn_cli", *arguments],
-            stdin=slave,
-            stdout=slave,
-            stderr=slave,
-            env={**os.environ, **usual, **environment},
-            start_new_session=True,
-        )
-        os.close(slave)
+        with os.fdopen(slave, "r+b", buffering=0) as terminal:
+            process = _start_on(terminal, arguments, {**os.environ, **usual, **environment})
         os.write(master, typed.encode())
         output = b""
         # Linux says EIO when the last process has closed the other end.

@@ -79,6 +79,13 @@ def main(package: str, descriptor: str) -> None:
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
+    if os.isatty(0):
+        # Away from the terminal that runs the tests. The old streams remember that they were files.
+        os.setsid()
+        sys.stdin, sys.stdout, sys.stderr = (
+            os.fdopen(old.fileno(), old.mode, 1, old.encoding, old.errors, closefd=False)
+            for old in (sys.stdin, sys.stdout, sys.stderr)
+        )
     if run["namespace"] is not None:
         _enter(run["namespace"])
     os.chdir(run["folder"])

@@ -117,6 +117,11 @@ class Forks:
         with Path(os.devnull).open("rb") as nothing:
             return next(self._turns).fork(arguments, environment, (nothing, log, log), namespace)
 
+    def on_terminal(
+        self, words: Sequence[str], environment: Mapping[str, str], terminal: IO[bytes]
+    ) -> ForkedProcess:
+        return self._commands.fork(words, environment, (terminal,) * 3)
+
     def command(
         self, words: Sequence[str], environment: Mapping[str, str], text: str | None, seconds: float
     ) -> subprocess.CompletedProcess[str]:
