@@ -13,8 +13,8 @@ IN_PARALLEL := -n $(WORKERS) --dist worksteal
 unexport PYTHONDONTWRITEBYTECODE
 
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
-# These hold a promised time, or race a transfer.
-ALONE := $(addprefix tests/e2e/,test_people.py test_twenty_hosts.py test_film.py)
+# These hold a promised time, race a transfer, start 73 daemons, or share one Wine server.
+ALONE := $(addprefix tests/e2e/test_,people.py twenty_hosts.py film.py circle_links.py) tests/windows/test_beside_linux.py
 # These are about how a process starts, which a fork cuts short.
 STARTS := $(addprefix tests/e2e/test_,$(addsuffix .py,denied joining_devices kills older_homes recovery refusals repair))
 STARTS += tests/cli/test_terminal.py
