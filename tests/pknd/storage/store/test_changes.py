@@ -31,7 +31,8 @@ def storing(record):
 
 async def test_a_commit_wakes_the_loops_of_its_topics_and_no_others(store):
     me, friend = Person("Ann"), BEN
-    await store.write(lambda db: (me.join(db), friend.join(db), put_setting(db, OWNER, me.author)))
+    for work in (me.join, friend.join, lambda db: put_setting(db, OWNER, me.author)):
+        await store.write(work)
     note = friend.note("Nettles")
     assert await announced(store, storing(note)) == {Topic.ITEMS}
     assert await announced(store, storing(note)) == set()
