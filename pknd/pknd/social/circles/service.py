@@ -217,10 +217,22 @@ class NamedCircles:
             request = replace(request, name=_checked_member_name(request.name))
         env, view = self._env, self._people.view
         circle, people = find_own_circle(view, ref), await self._named(request)
-        await self._change_members(circle, lambda db, members: members.add(db, env, view, people, request))
+        is_rename = request.name is not None and people[0] in circle.people
+
+        def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
+            # The member may have left, or been removed, since the view was read.
+            if is_rename:
+                refuse(
+                    view,
+                    set(people) - (known_circle(db, circle.id) or circle).people,
+                    f"not in {circle.name}",
+                )
+            return members.add(db, env, view, people, request)
+
+        await self._change_members(circle, work)
         if request.past:
             said = ["they can read what is in the circle already"]
-        elif request.name is not None and people[0] in circle.people:
+        elif is_rename:
             said = []
         else:
             said = ["they read what comes from now on; --past gives them what is there already, too"]

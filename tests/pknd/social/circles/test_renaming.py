@@ -1,0 +1,37 @@
+"""Renaming a member of a circle never adds that person."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.records.ids import AuthorId
+from pknd.base.errors import DomainError
+from pknd.social.circles.service import NamedCircles
+from tests.support.office import circles, open_office
+
+
+@pytest.mark.parametrize("is_team", [False, True])
+async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path, is_team: bool) -> None:
+    async with open_office(tmp_path, admin=is_team) as office:
+        anna, bruno, chiara, _ = office.people
+
+        async def remove_chiara(circle: str) -> set[AuthorId]:
+            """Commit the removal during the sync that precedes the rename's write."""
+            if chiara in office.members(anna):
+                await circles(anna).remove("aero", CircleRequest(("Chiara",)))
+            return set()
+
+        network = anna.daemon.network
+        commands = NamedCircles(
+            anna.env,
+            anna.daemon.social.people,
+            compare=remove_chiara,
+            tell_admins=network.seats.tell,
+            ask_for_copies=network.mirror.hurry,
+        )
+        with pytest.raises(DomainError, match="is not in aero"):
+            await commands.add("aero", CircleRequest(("Chiara",), name="Clara"))
+        assert office.members(anna) == {anna, bruno}
